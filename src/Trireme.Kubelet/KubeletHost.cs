@@ -347,14 +347,14 @@ public static class KubeletHost
             running.Set(pleg.Pods.Count);
             containers.Set(pleg.RunningContainers);
         });
-        await using var quiescer = new Quiescer(pods.Find, cgroups.PodCgroup, cri, freezer, store, events, time);
+        await using var quiescer = new Quiescer(pods.Find, cgroups.PodCgroup, cri, freezer, new HookRunner(cri, store, events), time);
         var endpoints = new KubeletEndpoints(
             pods, statuses, cri, new ContainerLogReader(new LogDirectory(paths.PodLogs), time),
             new UsageReader(options.NodeName, cri, cgroups, machine, time), machine, metrics, probeMetrics, () => pleg.Unhealthy, time,
             streaming?.Invoke(cri))
         {
             Mirror = mirror?.Endpoints,
-            Backups = new BackupEndpoints(new VolumeCopies(directories, paths, time), quiescer, time),
+            Backups = new BackupEndpoints(new VolumeEndpoints(new VolumeCopies(directories, paths, time)), quiescer),
             NodeLogs = options.ServesNodeLogs ? new NodeLogs("/var/log", options.ComponentLogDirectory) : null,
         };
         await using var server = await KubeletServer.StartAsync(options, paths, client, endpoints, loggers, time, cancellationToken);

@@ -8,12 +8,18 @@ namespace Trireme.Api.Volumes;
 /// <summary>A command that runs in a pod before or after its volumes are captured, in Velero's annotations.</summary>
 /// <param name="Container">By default the pod's first.</param>
 /// <param name="Command">Runs without a shell.</param>
-/// <param name="Timeout">By default 30 s.</param>
+/// <param name="Timeout">By default 30 s, and at most <see cref="MaxTimeout"/>.</param>
 /// <param name="MayFail">Whether <c>on-error</c> is <c>Continue</c>.</param>
 public sealed record BackupHook(string Container, IReadOnlyList<string> Command, TimeSpan Timeout, bool MayFail)
 {
     public const string Pre = "pre";
     public const string Post = "post";
+
+    /// <summary>A hook holds up the backups of its pod, and a share of the cluster's budget for backups.</summary>
+    public static readonly TimeSpan MaxTimeout = TimeSpan.FromMinutes(10);
+
+    /// <summary>Whether the annotation asks for more than <see cref="MaxTimeout"/>.</summary>
+    public bool IsTimeoutCut { get; init; }
 
     public static bool IsDeclaredBy(Pod pod) => CommandText(pod, Pre) is not null || CommandText(pod, Post) is not null;
 
@@ -34,7 +40,13 @@ public sealed record BackupHook(string Container, IReadOnlyList<string> Command,
 
         var container = Read(pod, phase, "container") ?? pod.Spec?.Containers?.FirstOrDefault()?.Name ?? "";
         var mayFail = string.Equals(Read(pod, phase, "on-error"), "Continue", StringComparison.OrdinalIgnoreCase);
-        return new(container, text.StartsWith('[') ? ParseCommand(text, phase) : [text], timeout, mayFail);
+        var hook = new BackupHook(
+            container,
+            text.StartsWith('[') ? ParseCommand(text, phase) : [text],
+            timeout,
+            mayFail
+        );
+        return timeout > MaxTimeout ? hook with { Timeout = MaxTimeout, IsTimeoutCut = true } : hook;
     }
 
     // On a local volume, freezing the file system would stop the node's whole disk. Snapshots and our own freeze

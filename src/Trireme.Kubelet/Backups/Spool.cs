@@ -5,14 +5,18 @@ namespace Trireme.Kubelet.Backups;
 
 /// <summary>An export that waits on the node's disk, so that pods need not stay frozen while it is uploaded.</summary>
 /// <remarks>Its files are unlinked, so they never outlive the kubelet.</remarks>
-internal sealed class Spool(string directory, long maxBytes) : IDisposable
+internal sealed class Spool(string directory, Func<long> spareBytes) : IDisposable
 {
     private const long SmallestClone = 4 << 20;
     private const int MaxClones = 2000;
 
+    // Other backups may be filling the same disk, so the spare space is measured again after this much.
+    private const long Allowance = 8 << 20;
+
     private readonly List<(SafeFileHandle File, long Offset, long Length)> _parts = [];
     private readonly List<SafeFileHandle> _files = [];
     private long _length;
+    private long _allowedLength;
 
     /// <exception cref="IOException">The changes need more than the spare space.</exception>
     public void Fill(Action<TreeOutput> export, CancellationToken cancellationToken)
@@ -39,7 +43,12 @@ internal sealed class Spool(string directory, long maxBytes) : IDisposable
 
     private void Append(ReadOnlyMemory<byte> bytes)
     {
-        if (_length + bytes.Length > maxBytes)
+        if (_length + bytes.Length > _allowedLength)
+        {
+            _allowedLength = _length + Math.Min(spareBytes(), Allowance);
+        }
+
+        if (_length + bytes.Length > _allowedLength)
         {
             throw new IOException("the node's disk has no room for a copy of the files that are being written");
         }

@@ -41,7 +41,7 @@ internal sealed class VolumeCopies(LocalVolumeDirectories directories, KubeletPa
     public void Export(string path, IReadOnlySet<UInt128> known, bool skipsBusyFiles, TreeOutput output) =>
         new TreeExport(output, known, time) { SkipsBusyFiles = skipsBusyFiles }.Run(path);
 
-    public Spool CreateSpool() => new(paths.LocalVolumes, directories.SpareBytes());
+    public Spool CreateSpool() => new(paths.LocalVolumes, directories.SpareBytes);
 
     /// <summary>Creates a local volume from an archive. It appears only when it is complete and on the disk.</summary>
     /// <param name="volume">Its name. Null for a drill, which removes the files again.</param>
@@ -113,7 +113,7 @@ internal sealed class VolumeCopies(LocalVolumeDirectories directories, KubeletPa
         // Each block is written before the next one is read.
         async IAsyncEnumerable<ReadOnlyMemory<byte>> ReadAsync([EnumeratorCancellation] CancellationToken stop)
         {
-            var block = new byte[1 << 20];
+            var (block, check) = (new byte[1 << 20], new TarCheck());
             while (await archive.ReadAtLeastAsync(block, block.Length, false, stop) is > 0 and var count)
             {
                 if (!hasRoom())
@@ -121,6 +121,7 @@ internal sealed class VolumeCopies(LocalVolumeDirectories directories, KubeletPa
                     throw new VolumeException("the node's disk has no room for the volume");
                 }
 
+                check.Inspect(block.AsSpan(0, count));
                 yield return block.AsMemory(0, count);
             }
         }

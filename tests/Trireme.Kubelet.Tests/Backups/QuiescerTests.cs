@@ -29,19 +29,26 @@ public sealed class QuiescerTests : IDisposable
     public async Task A_freeze_ends_by_itself_and_the_backup_learns_that()
     {
         var freezer = NewFreezer();
-        await freezer.FreezeAsync(["/pod"], TimeSpan.FromSeconds(3), TestContext.Current.CancellationToken);
+        await freezer.FreezeAsync(
+            "",
+            ["/pod"],
+            TimeSpan.FromSeconds(3),
+            () => { },
+            TestContext.Current.CancellationToken
+        );
         Assert.Equal("1", State);
 
         _time.Advance(TimeSpan.FromSeconds(3));
 
         Assert.Equal("0", State);
-        Assert.False(freezer.Thaw());
+        Assert.False(freezer.Thaw(""));
     }
 
     [Fact]
     public async Task The_next_kubelet_thaws_what_a_killed_one_had_frozen()
     {
-        await NewFreezer().FreezeAsync(["/pod"], TimeSpan.FromMinutes(1), TestContext.Current.CancellationToken);
+        await NewFreezer()
+            .FreezeAsync("", ["/pod"], TimeSpan.FromMinutes(1), () => { }, TestContext.Current.CancellationToken);
 
         NewFreezer();
 
