@@ -42,6 +42,8 @@ public sealed class ImportPlan
     /// <summary>What <see cref="ApplyAsync"/> is expected to do.</summary>
     public ImportReport Report { get; }
 
+    internal ImportReport Result => Report with { DryRun = false, Objects = _items.ConvertAll(ReportedObject.Of) };
+
     /// <summary>Writes to the target. A rejected object is reported and does not stop the others.</summary>
     /// <exception cref="ApiUnavailableException">The target stopped answering. Another run continues the import.</exception>
     public async Task<ImportReport> ApplyAsync(
@@ -50,7 +52,19 @@ public sealed class ImportPlan
         CancellationToken cancellationToken
     )
     {
-        foreach (var batch in WriteOrder.Batches(_pending))
+        await WriteAsync(_ => true, time, progress, cancellationToken);
+        return Result;
+    }
+
+    /// <summary>Writes some of the objects, in their order.</summary>
+    internal async Task WriteAsync(
+        Func<ImportItem, bool> isIncluded,
+        TimeProvider time,
+        Action<string> progress,
+        CancellationToken cancellationToken
+    )
+    {
+        foreach (var batch in WriteOrder.Batches(_pending.Where(isIncluded)))
         {
             var start = time.GetTimestamp();
             await ForEachAsync(
@@ -59,12 +73,6 @@ public sealed class ImportPlan
                 cancellationToken
             );
         }
-
-        return Report with
-        {
-            DryRun = false,
-            Objects = _items.ConvertAll(ReportedObject.Of),
-        };
     }
 
     /// <summary>Runs a step for each item, and records the target's rejections.</summary>

@@ -16,6 +16,10 @@ public sealed record ImportReport(
     public string Notice { get; init; } =
         "Volume data is NOT copied: workloads start with empty volumes, and keep running in the source.";
 
+    /// <summary>Only a restore has them.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public Restoring.RestoreEffects? Effects { get; init; }
+
     public string ToJson() => JsonSerializer.Serialize(this, ImportJson.Default.ImportReport);
 }
 

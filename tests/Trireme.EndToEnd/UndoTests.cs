@@ -8,6 +8,10 @@ public class UndoTests(LabFixture lab)
 {
     private const string Shop = "undo";
     private const string Server = "server-1";
+    private const string BadMigration = """
+        {"spec": {"template": {"spec": {"initContainers": [{"name": "migrate", "image": "localhost/postgres:dev",
+        "command": ["sh", "-c", "echo damaged > /data/orders"], "volumeMounts": [{"name": "data", "mountPath": "/data"}]}]}}}}
+        """;
     private const string Chart = """
         apiVersion: v1
         kind: PersistentVolumeClaim
@@ -83,15 +87,19 @@ public class UndoTests(LabFixture lab)
             PageCommand.Of("docs/guides/disaster-recovery.md", "trireme backup create").And($"--to {target.Path}")
         );
         await OnServerAsync(PageCommand.Of("docs/guides/disaster-recovery.md", "trireme backup verify").And(from));
-        await OnServerAsync(PageCommand.Of("docs/guides/disaster-recovery.md", "trireme snapshot key"));
+        var key = await OnServerAsync(PageCommand.Of("docs/guides/disaster-recovery.md", "trireme backup key"));
+        await ExtractAsync(target.Path, key.Trim());
         Assert.Equal("pre\npost", await ShellAsync(Shop, "cat /data/hooks; echo damaged > /data/orders"));
 
-        var copy = PageCommand.Of("docs/guides/backup-restore.md", "trireme backup restore --namespace");
+        var copy = PageCommand.Of("docs/guides/restore.md", "trireme backup restore --namespace");
         await OnServerAsync(copy.With("shop", Shop).And($"{from} --yes"));
         Assert.Equal("first\npre", await ShellAsync($"{Shop}-copy", "cat /data/orders /data/hooks"));
         await Shell.RunAsync("helm", ["uninstall", Shop, "-n", $"{Shop}-copy"], lab.Environment);
         Assert.Equal("damaged", await ShellAsync(Shop, "cat /data/orders"));
 
+        // A bad release, which damages the data whenever it starts.
+        await lab.KubectlAsync("patch", "deployment", "web", "-n", Shop, "-p", BadMigration);
+        await lab.KubectlAsync("rollout", "status", "deployment/web", "-n", Shop, "--timeout=180s");
         var replace = PageCommand.Of("docs/guides/disaster-recovery.md", "trireme backup restore");
         await OnServerAsync(replace.With("shop", Shop).And($"{from} --yes"));
         await HelmAsync("helm", "upgrade", Shop, chart.Path);
@@ -111,6 +119,21 @@ public class UndoTests(LabFixture lab)
         );
         Assert.Equal("damaged", await ShellAsync(Shop, "cat /data/orders"));
         await lab.KubectlAsync("delete", "namespace", Shop, $"{Shop}-copy", "--timeout=180s");
+    }
+
+    // Outside the lab, which has neither its key nor its API.
+    private static async Task ExtractAsync(string target, string key)
+    {
+        using var laptop = new TempDirectory();
+        var extract = PageCommand
+            .Of("docs/guides/backup-restore.md", "trireme backup extract")
+            .With("PLACE", target)
+            .With("KEY", key);
+        await extract.With("shop/data", $"{Shop}/data").TypeAsync(laptop.Path);
+        await extract.With("--claim shop/data --to data", $"--namespace {Shop} --to shop.yaml").TypeAsync(laptop.Path);
+
+        Assert.Equal("first", File.ReadAllText(laptop["data/orders"]).Trim());
+        Assert.Contains("kind: Deployment", File.ReadAllText(laptop["shop.yaml"]), StringComparison.Ordinal);
     }
 
     private static Task<string> OnServerAsync(PageCommand command) => LabFaults.RunOnAsync(Server, command.Arguments);

@@ -43,6 +43,12 @@ internal sealed class ImportItem(ResourceInfo resource, ApiDocument source)
     /// <summary>The UID in the target; null while the object is not there.</summary>
     public string? TargetUid { get; set; }
 
+    /// <summary>In a restore: the object of its name when the plan was made, if that differed.</summary>
+    public ApiDocument? Former { get; set; }
+
+    /// <summary>In a restore: the object as the target has stored it.</summary>
+    public ApiDocument? Stored { get; set; }
+
     public bool IsSkipped => Action == ImportAction.Skip;
 
     public bool IsWritten => Action is ImportAction.Create or ImportAction.Update;

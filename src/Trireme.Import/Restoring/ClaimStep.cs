@@ -1,6 +1,7 @@
 using Trireme.Api.Documents;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
+using Trireme.Import.Planning;
 using Trireme.Import.Reading;
 
 namespace Trireme.Import.Restoring;
@@ -16,6 +17,18 @@ internal sealed record ClaimStep(ImportItem Item, VolumeRecovery Recovery, strin
 
     /// <summary>The UID of the saved claim, if that comes from the trash.</summary>
     public string? UndeletedUid { get; init; }
+
+    /// <summary>Identifies the data for a repeated run.</summary>
+    public required string Source { get; init; }
+
+    /// <summary>Whether an unfinished restore has already given the claim this data.</summary>
+    public bool IsInPlace { get; init; }
+
+    /// <summary>Whether the replaced claim has a volume, on which pods may run.</summary>
+    public bool ReplacesVolume { get; init; }
+
+    /// <summary>The volume that <see cref="ProvideAsync"/> has provided.</summary>
+    public string Volume => Item.Source.Spec.Text("volumeName");
 
     public string Description =>
         $"{Item.Namespace}/{Item.Name}: {Recovery.Description}"
@@ -60,73 +73,106 @@ internal sealed record ClaimStep(ImportItem Item, VolumeRecovery Recovery, strin
         }
     }
 
-    /// <summary>Deletes the replaced claim and the pods that hold it. Returns whether it is gone.</summary>
-    /// <remarks>A claim that a StatefulSet creates meanwhile gets the restored volume, which is reserved for its name.</remarks>
-    public async Task<bool> TryClearAsync(IApiClient client, CancellationToken cancellationToken)
+    /// <summary>Fails the claim if somebody has created it since the plan.</summary>
+    public async Task FailIfTakenAsync(IApiClient client, CancellationToken cancellationToken)
     {
-        var live = await client.FindAsync<PersistentVolumeClaim>(Item.Namespace, Item.Name, cancellationToken);
+        if (!IsInPlace && await FindAsync(client, cancellationToken) is { } live && live.Metadata.Uid != ReplacedUid)
+        {
+            FailAsTaken();
+        }
+    }
+
+    /// <summary>Deletes the replaced claim, whose pods are gone. Returns what to wait for, or null once it is gone too.</summary>
+    public async Task<string?> ClearAsync(IApiClient client, CancellationToken cancellationToken)
+    {
+        var live = await FindAsync(client, cancellationToken);
         if (live is null || live.Metadata.Uid != ReplacedUid)
         {
-            return true;
+            return null;
         }
 
-        if (UndeletedUid is not null && live.Metadata.DeletionTimestamp is null)
+        if (live.Metadata.DeletionTimestamp is not null)
+        {
+            return $"The claim {Item.Name} is still being deleted. A finalizer may hold it";
+        }
+
+        // A pending claim takes the volume that is reserved for its name. Its deletion would erase the restored data.
+        var volume = await client.Confirmed().FindAsync<PersistentVolume>(null, Volume, cancellationToken);
+        if (volume?.Spec?.ClaimRef?.Uid == ReplacedUid)
+        {
+            return live.Spec?.VolumeName == Volume ? null : $"The claim {Item.Name} is not bound yet";
+        }
+
+        if (UndeletedUid is not null)
         {
             var mark = new ApiDocument([]) { Metadata = { Uid = ReplacedUid } };
             mark.Metadata.SetAnnotation(ReplacedBy, UndeletedUid);
-            await client.PatchAsync<PersistentVolumeClaim>(
-                Item.Namespace,
-                Item.Name,
-                Patch.Merge(mark.ToUtf8()),
-                null,
-                cancellationToken
-            );
+            await PatchAsync(client, mark, cancellationToken);
         }
 
-        var pods = await client.ListAsync<Pod>(Item.Namespace, null, cancellationToken);
         await client.DeleteAsync<PersistentVolumeClaim>(
             Item.Namespace,
             Item.Name,
             new(PreconditionUid: ReplacedUid),
             cancellationToken
         );
-        foreach (var pod in pods.Items.Where(HoldsClaim))
-        {
-            await client.DeleteAsync<Pod>(
-                Item.Namespace,
-                pod.Metadata.Name!,
-                new(PreconditionUid: pod.Metadata.Uid),
-                cancellationToken
-            );
-        }
-
-        return false;
+        return $"The claim {Item.Name} is being deleted";
     }
 
-    /// <summary>Fails the claim if somebody else has created it, with another volume. False while it has none.</summary>
-    public async Task<bool> TryConfirmAsync(IApiClient client, bool isLastTry, CancellationToken cancellationToken)
+    /// <summary>Fails the claim unless it has the restored volume. One that somebody else has created gets its saved metadata.</summary>
+    public async Task ConfirmAsync(IApiClient client, CancellationToken cancellationToken)
     {
-        var live = await client
-            .Confirmed()
-            .FindAsync<PersistentVolumeClaim>(Item.Namespace, Item.Name, cancellationToken);
-        var volume = live?.Spec?.VolumeName ?? "";
-        if (Item.Action == ImportAction.Fail || volume == Item.Source.Spec.Text("volumeName"))
+        var live = await FindAsync(client, cancellationToken);
+        var volume = await client.Confirmed().FindAsync<PersistentVolume>(null, Volume, cancellationToken);
+        if (live is not null && live.Spec?.VolumeName != Volume)
         {
-            return true;
+            FailAsTaken();
+            return;
         }
 
-        if (volume.Length > 0 || isLastTry)
+        var user = volume?.Spec?.ClaimRef?.Uid;
+        var isIntact =
+            live is { Metadata.DeletionTimestamp: null }
+            && volume is { Metadata.DeletionTimestamp: null }
+            && (string.IsNullOrEmpty(user) || user == live.Metadata.Uid);
+        if (!isIntact)
         {
-            Item.Decide(
-                ImportAction.Fail,
-                "Something else has created it, WITHOUT the restored data. Pause that, and run this again with --replace"
-            );
+            Item.Decide(ImportAction.Fail, "Something has deleted it or its volume. Pause that, and run this again");
+            return;
         }
 
-        return Item.Action == ImportAction.Fail;
+        var saved = PortableForm.Of(Item.Kind, Item.Source).Metadata;
+        var metadata = new ApiDocument([])
+        {
+            Metadata =
+            {
+                Uid = live!.Metadata.Uid,
+                Labels = saved.Labels?.Clone(),
+                Annotations = saved.Annotations?.Clone(),
+            },
+        };
+        await PatchAsync(client, metadata, cancellationToken);
     }
 
-    private bool HoldsClaim(Pod pod) =>
-        pod is { Metadata.DeletionTimestamp: null, Spec: { NodeName: [_, ..], Volumes: { } volumes } }
-        && volumes.Exists(volume => volume.PersistentVolumeClaim?.ClaimName == Item.Name);
+    private void FailAsTaken() =>
+        Item.Decide(
+            ImportAction.Fail,
+            "Something else has created it, WITHOUT the restored data. Run this again with --replace"
+        );
+
+    private Task<PersistentVolumeClaim?> FindAsync(IApiClient client, CancellationToken cancellationToken) =>
+        client.Confirmed().FindAsync<PersistentVolumeClaim>(Item.Namespace, Item.Name, cancellationToken);
+
+    private Task<PersistentVolumeClaim> PatchAsync(
+        IApiClient client,
+        ApiDocument patch,
+        CancellationToken cancellationToken
+    ) =>
+        client.PatchAsync<PersistentVolumeClaim>(
+            Item.Namespace,
+            Item.Name,
+            Patch.Merge(patch.ToUtf8()),
+            null,
+            cancellationToken
+        );
 }

@@ -1,15 +1,15 @@
 using Trireme.Api.Documents;
 using Trireme.Api.Schema;
 using Trireme.Import.Reading;
-using Trireme.Import.Selecting;
+using Trireme.Import.Restoring.Copies;
 
 namespace Trireme.Import.Restoring;
 
 /// <summary>Moves saved objects to another namespace.</summary>
 /// <param name="from">Their namespace.</param>
 /// <param name="to">The new one.</param>
-/// <param name="isCopy">Whether the original exists, and so must keep its addresses, traffic and scheduled work.</param>
-internal sealed class Relocation(string from, string to, bool isCopy)
+/// <param name="isolation">Null unless the original exists.</param>
+internal sealed class Relocation(string from, string to, CopyIsolation? isolation)
 {
     private const string ReleaseNamespace = "meta.helm.sh/release-namespace";
 
@@ -26,6 +26,7 @@ internal sealed class Relocation(string from, string to, bool isCopy)
             if (item.Kind == "Namespace" && item.Name == from)
             {
                 (metadata.Name, metadata.OwnerReferences) = (to, null);
+                isolation?.Apply(item);
             }
             else if (item.Namespace == from)
             {
@@ -38,30 +39,6 @@ internal sealed class Relocation(string from, string to, bool isCopy)
             {
                 item.Skip("outside the namespace");
             }
-        }
-    }
-
-    private static void Separate(ImportItem item)
-    {
-        var spec = item.Source.Spec;
-        if (item.Kind == "Ingress" || item.Resource.Group == "gateway.networking.k8s.io")
-        {
-            item.Skip("routes traffic", "Not copied, because it would compete with the original for requests");
-        }
-        else if (item.Kind is "CronJob" or "Job" && !DerivedObjects.IsFinished(item))
-        {
-            spec!["suspend"] = true;
-            item.Warnings.Add("It is suspended, because the original does its work");
-        }
-        else if (item.Kind == "Service" && spec is not null)
-        {
-            var isHeadless = spec.Text("clusterIP") == "None";
-            spec.RemoveAll(field =>
-                field is "healthCheckNodePort" or "loadBalancerIP" or "externalIPs"
-                || (!isHeadless && field is "clusterIP" or "clusterIPs")
-            );
-            spec.Objects("ports").ToList().ForEach(port => port.Remove("nodePort"));
-            item.Source.Root.Remove("status");
         }
     }
 
@@ -80,11 +57,19 @@ internal sealed class Relocation(string from, string to, bool isCopy)
         foreach (var subject in item.Kind == "RoleBinding" ? item.Source.Root.Objects("subjects") : [])
         {
             subject.SetOrRemove("namespace", subject.Text("namespace") == from ? to : subject.Text("namespace"));
+            subject["name"] = MoveAccounts(subject.Text("name"));
         }
 
-        if (isCopy)
-        {
-            Separate(item);
-        }
+        isolation?.Apply(item);
     }
+
+    // A subject can also name the namespace's service accounts as a group, or one of them as a user.
+    private string MoveAccounts(string subject) =>
+        subject.Split(':') switch
+        {
+            ["system", "serviceaccounts", var space] when space == from => $"system:serviceaccounts:{to}",
+            ["system", "serviceaccount", var space, var name] when space == from =>
+                $"system:serviceaccount:{to}:{name}",
+            _ => subject,
+        };
 }

@@ -2,6 +2,7 @@ using Trireme.Api.Documents;
 using Trireme.Api.Models;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
+using Trireme.Import.Restoring.Copies;
 
 namespace Trireme.Import.Restoring;
 
@@ -25,6 +26,21 @@ public sealed record RestoreOptions
 
     /// <summary>Whether a claim whose data is gone gets an empty volume.</summary>
     public bool AllowEmptyVolumes { get; init; }
+
+    /// <summary>Whether workloads that are newer than the saved objects may run on the restored data.</summary>
+    public bool StartNewer { get; init; }
+
+    /// <summary>Whether the restore proceeds although Argo CD or Flux seems able to undo it.</summary>
+    public bool IgnoreGitOps { get; init; }
+
+    /// <summary>The protections that a copy goes without.</summary>
+    public CopyAccess CopyAccess { get; init; }
+
+    /// <summary>When the backup was taken. One from the middle of an unfinished restore is refused.</summary>
+    public DateTimeOffset? SavedAt { get; init; }
+
+    /// <summary>The choices that shape the volumes, such as their class. A repeated run with others fills them again.</summary>
+    public string Placement { get; init; } = "";
 
     /// <summary>How long to wait for deletions to finish, and for webhooks to answer.</summary>
     public TimeSpan Timeout { get; init; } = TimeSpan.FromMinutes(5);

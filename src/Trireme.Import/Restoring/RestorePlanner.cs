@@ -2,10 +2,11 @@ using Trireme.Api.Documents;
 using Trireme.Api.Models;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Trash;
-using Trireme.Api.Volumes;
 using Trireme.Client;
 using Trireme.Import.Planning;
 using Trireme.Import.Reading;
+using Trireme.Import.Restoring.Copies;
+using Trireme.Import.Restoring.Holding;
 using Trireme.Import.Selecting;
 
 namespace Trireme.Import.Restoring;
@@ -14,6 +15,7 @@ namespace Trireme.Import.Restoring;
 public sealed class RestorePlanner(IApiClient client, IVolumeSource volumes, RestoreOptions options)
 {
     private readonly ApiReader _reader = new(client);
+    private readonly ObjectClient _objects = new(client);
 
     /// <summary>A namespace's objects, with those outside it that they need.</summary>
     public static List<SavedObject> OfNamespace(IEnumerable<SavedObject> saved, string name) =>
@@ -32,33 +34,36 @@ public sealed class RestorePlanner(IApiClient client, IVolumeSource volumes, Res
             .Where(item => item.IsClaim)
             .ToDictionary(item => item, item => ModelJson.Read<PersistentVolumeClaim>(item.Source.ToUtf8()));
         items.ForEach(Adapt);
-        if (options.Move is var (from, to) && from != to)
-        {
-            var isCopy =
-                await client.FindAsync<Namespace>(null, from, cancellationToken) is
-                { Metadata.DeletionTimestamp: null };
-            new Relocation(from, to, isCopy).Apply(items);
-        }
-
-        var problems = await CheckNamespacesAsync(items, cancellationToken);
+        var problems = new List<string>();
+        var isCopy = await MoveAsync(items, problems, cancellationToken);
+        problems.AddRange(await CheckNamespacesAsync(items, cancellationToken));
         await KeepOtherReleasesAsync(items, cancellationToken);
         var pending = items.FindAll(item => item.IsWritten);
         var writer = new RestoreWriter(client, items, options.Replace);
-        await ImportPlan.ForEachAsync(
-            pending,
-            async (item, stop) => writer.Compare(item, await _reader.FindAsync(item.Path, stop)),
-            cancellationToken
-        );
+        await ImportPlan.ForEachAsync(pending, CompareAsync, cancellationToken);
 
-        var steps = new List<ClaimStep>();
-        foreach (
-            var (item, claim) in claims.Where(claim => claim.Value.Spec?.VolumeName is [_, ..] && !claim.Key.IsSkipped)
-        )
+        var claimPlanner = new ClaimPlanner(client, volumes, options);
+        var surveys = new List<NamespaceSurvey>();
+        foreach (var space in claims.Where(claim => !claim.Key.IsSkipped).GroupBy(claim => claim.Key.Namespace))
         {
-            if (await PlanClaimAsync(item, claim, problems, cancellationToken) is { } step)
+            var hold = await RestoreHold.ReadAsync(_objects, space.Key, cancellationToken);
+            var steps = await claimPlanner.PlanAsync(space, hold.Record, cancellationToken);
+            if (steps.Count > 0)
             {
-                steps.Add(step);
+                var survey = await NamespaceSurvey.ReadAsync(_objects, hold, items, steps, options, cancellationToken);
+                problems.AddRange(await survey.FindProblemsAsync(_objects, cancellationToken));
+                RecreatePods(survey);
+                surveys.Add(survey);
             }
+        }
+
+        problems.AddRange(claimPlanner.Problems);
+        var isRenamed = claims.Any(claim => claim.Key.Name != claim.Value.Metadata.Name);
+        if ((isCopy || isRenamed) && !options.CopyAccess.HasFlag(CopyAccess.Volumes))
+        {
+            var filled = surveys.SelectMany(survey => survey.Claims).Where(claim => claim.Recovery.Volume is null);
+            var others = claims.Keys.Where(claim => claim.IsWritten).Except(filled.Select(claim => claim.Item));
+            problems.AddRange(await CopyVolumes.FindProblemsAsync(client, others, cancellationToken));
         }
 
         var objects = new ImportPlan(
@@ -74,7 +79,31 @@ public sealed class RestorePlanner(IApiClient client, IVolumeSource volumes, Res
                 WebhookTimeout = options.Timeout,
             }
         );
-        return new(client, objects, writer, pending, steps, options.Timeout) { Problems = problems };
+        return new(client, objects, writer, pending, surveys, options.Timeout)
+        {
+            Problems = problems,
+            Effects = RestoreEffects.Of(items, surveys, claimPlanner.LostData),
+        };
+
+        async Task CompareAsync(ImportItem item, CancellationToken stop)
+        {
+            var live = await _reader.FindAsync(item.Path, stop);
+            writer.Compare(item, live);
+            item.Former = item.Action is ImportAction.Update or ImportAction.Keep ? live : null;
+        }
+    }
+
+    // A saved pod that the restore deletes is created again.
+    private static void RecreatePods(NamespaceSurvey survey)
+    {
+        var deleted = survey
+            .Workloads[WorkloadFate.Interrupted]
+            .Concat(survey.Workloads[WorkloadFate.Restarted])
+            .Where(workload => workload.Kind == "Pod" && survey.Options.Replace);
+        foreach (var pod in deleted.Select(survey.Judge.SavedOf).Where(pod => pod is { IsSkipped: false }))
+        {
+            pod!.Decide(ImportAction.Create);
+        }
     }
 
     private static bool IsTemporary(ApiObject owner) => owner.Text("kind") is "Pod" or "Node";
@@ -181,60 +210,29 @@ public sealed class RestorePlanner(IApiClient client, IVolumeSource volumes, Res
         }
     }
 
-    private async Task<ClaimStep?> PlanClaimAsync(
-        ImportItem item,
-        PersistentVolumeClaim saved,
+    /// <summary>Applies <see cref="RestoreOptions.Move"/>. Returns whether the result is a copy, whose original exists.</summary>
+    private async Task<bool> MoveAsync(
+        List<ImportItem> items,
         List<string> problems,
         CancellationToken cancellationToken
     )
     {
-        var name = new NamespacedName(item.Namespace, item.Name);
-        var live = await client.FindAsync<PersistentVolumeClaim>(name.Namespace, name.Name, cancellationToken);
-        var isInPlace = live is { Metadata.DeletionTimestamp: null };
-        if (isInPlace && !options.Replace && !options.IsUndoingDeletion)
+        if (options.Move is not var (from, to) || from == to)
         {
-            item.Warnings.Add("It exists, and keeps its current data. --replace restores the saved data");
-            return null;
+            return false;
         }
 
-        var recovery = await volumes.FindAsync(saved, name, cancellationToken);
-        if (isInPlace && recovery.Volume is { } volume && volume == live!.Spec?.VolumeName)
+        var original = await client.Confirmed().FindAsync<Namespace>(null, from, cancellationToken);
+        var isCopy = original is { Metadata.DeletionTimestamp: null };
+        new Relocation(from, to, isCopy ? new(options.CopyAccess) : null).Apply(items);
+        if (
+            isCopy
+            && await CopyNetwork.ConfineAsync(_objects, items, to, options.CopyAccess, cancellationToken) is { } problem
+        )
         {
-            return null;
+            problems.Add(problem);
         }
 
-        if (recovery.Provide is null)
-        {
-            var isExpected =
-                options.AllowEmptyVolumes || (!options.IsUndoingDeletion && !BackupCoverage.IsWanted(saved));
-            var outcome = isInPlace ? "keeps its current data" : "gets an empty volume";
-            item.Warnings.AddRange(isExpected ? [$"It {outcome}: {recovery.Description}"] : []);
-            problems.AddRange(
-                isExpected
-                    ? []
-                    :
-                    [
-                        $"The data of claim {name} cannot be restored: {recovery.Description}. With --allow-empty-volumes it {outcome}",
-                    ]
-            );
-            return null;
-        }
-
-        if (live is not null && !options.Replace)
-        {
-            problems.Add(
-                $"The claim {name} exists with another volume. --replace deletes it and its pods, and --into chooses another namespace"
-            );
-        }
-        else if (live is not null && await ClaimStep.FindRefusalAsync(client, name, cancellationToken) is { } refusal)
-        {
-            problems.Add($"The claim {name} cannot be replaced: {refusal.Message}");
-        }
-
-        item.Decide(ImportAction.Create);
-        return new(item, recovery, live?.Metadata.Uid)
-        {
-            UndeletedUid = options.IsUndoingDeletion ? saved.Metadata.Uid : null,
-        };
+        return isCopy;
     }
 }

@@ -4,6 +4,7 @@ using Trireme.Api.Schema;
 using Trireme.Client;
 using Trireme.Import.Planning;
 using Trireme.Import.Reading;
+using Trireme.Import.Restoring.Holding;
 using Trireme.Import.Selecting;
 
 namespace Trireme.Import.Restoring;
@@ -74,6 +75,7 @@ internal sealed class RestoreWriter(IApiClient client, IReadOnlyList<ImportItem>
 
     protected override async Task FinishAsync(ImportItem item, ApiDocument stored, CancellationToken cancellationToken)
     {
+        item.Stored = stored;
         if (Managers(stored).Any(IsOwn))
         {
             await (IsFinishedJob(item) ? FinishJobAsync(item, cancellationToken) : Task.CompletedTask);
@@ -155,6 +157,10 @@ internal sealed class RestoreWriter(IApiClient client, IReadOnlyList<ImportItem>
             _ when ApiDocument.DeepEquals(saved, current) => (ImportAction.Unchanged, null),
             _ when IsFinishedJob(item) && Managers(live).Any(IsOwn) => (ImportAction.Unchanged, null),
             _ when ImportRecord.IsBlankDefaultAccount(item, current) => (ImportAction.Update, null),
+            _ when GitOpsTool.From(item.Resource, live) is { IsPaused: true } => (
+                ImportAction.Keep,
+                "It is paused, and the saved one would resume it"
+            ),
             _ when !isOverwritable => (ImportAction.Keep, "It exists, and differs from the saved one"),
             _ when replace => (ImportAction.Update, null),
             _ => (ImportAction.Keep, "It exists, and differs from the saved one. --replace overwrites it"),
