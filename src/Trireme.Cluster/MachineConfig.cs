@@ -151,7 +151,10 @@ public sealed partial record MachineConfig
     public string SnapshotKeep { get; init; } = "28";
 
     /// <summary>How long snapshots are kept; <c>0</c> for as long as there are not too many.</summary>
-    public string SnapshotKeepFor { get; init; } = "720h";
+    public string SnapshotKeepFor { get; init; } = "8760h";
+
+    /// <summary>What scheduled checks may download in 30 days, in percent of the stored size; null for 100.</summary>
+    public int? BackupDownloadPercent { get; init; }
 
     /// <summary>Where snapshots are kept: a directory, or <c>s3://BUCKET/PREFIX</c>; null for <see cref="MachineDirectory.Snapshots"/>.</summary>
     public string? SnapshotTarget { get; init; }

@@ -34,7 +34,7 @@ public class ReferenceGraphTests
         ["Cluster.Endpoint"] = ["Cluster.Certificates"],
         ["Cluster.Etcd"] = ["Cluster.Endpoint"],
         ["Cluster.Objects"] = ["Cluster.Etcd"],
-        ["Cluster.Backup"] = ["Cluster.Objects"],
+        ["Cluster.Backup"] = ["Cluster.Objects", "Import"],
         ["Cluster.Rollouts"] = ["Cluster.Objects"],
         ["Ceph"] = ["Primitives"],
         ["Volumes"] = ["Ceph", "Client", "Component"],

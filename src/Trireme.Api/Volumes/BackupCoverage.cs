@@ -18,6 +18,24 @@ public static class BackupAnnotations
     /// <summary>The snapshotTarget that has it. Release 0.3.0 does not record that.</summary>
     public const string Target = "trireme.dev/backup-target";
 
+    /// <summary>The series of that backup. With <see cref="Last"/>, it names the copy.</summary>
+    public const string Series = "trireme.dev/backup-series";
+
+    /// <summary>What a restore of that backup downloads, in bytes.</summary>
+    public const string Bytes = "trireme.dev/backup-bytes";
+
+    /// <summary>The size of all of the volume's backups, in bytes.</summary>
+    public const string StoredBytes = "trireme.dev/backup-stored-bytes";
+
+    /// <summary>When a backup last failed; absent after a success.</summary>
+    public const string FailedAt = "trireme.dev/backup-failed";
+
+    /// <summary>When a part of a backup was last read, because all of it would have been too much to download.</summary>
+    public const string LastSample = "trireme.dev/last-sample";
+
+    /// <summary>How many such parts have been read. It chooses the next.</summary>
+    public const string Samples = "trireme.dev/samples";
+
     /// <summary>Why the last backup may not be consistent.</summary>
     public const string Warning = "trireme.dev/backup-warning";
 
@@ -39,12 +57,17 @@ public static class BackupAnnotations
     public static string? TextOf(PersistentVolume volume, string annotation) =>
         volume.Metadata.Annotations?.GetValueOrDefault(annotation);
 
+    public static long NumberOf(PersistentVolume volume, string annotation) =>
+        long.TryParse(TextOf(volume, annotation), NumberStyles.None, CultureInfo.InvariantCulture, out var number)
+            ? number
+            : 0;
+
     /// <summary>When the volume was last backed up to this target; null for never.</summary>
     public static DateTimeOffset? LastAt(PersistentVolume volume, string? target) =>
         (TextOf(volume, Target) ?? target) == target ? TimeOf(volume, Last) : null;
 }
 
-/// <summary>The last etcd snapshot that was read back from the snapshot target.</summary>
+/// <summary>The last etcd snapshot that is proven to be at the snapshot target.</summary>
 /// <param name="Target">The setting snapshotTarget at that time.</param>
 /// <param name="Taken">When it was taken.</param>
 /// <param name="IsOnServer">Whether the target is a directory on the server's own disk, as when a mount is missing.</param>
@@ -71,10 +94,13 @@ public sealed record BackupCoverage(
     /// <summary>How long restoring all volumes took; null if one was only read.</summary>
     public double? DrillSeconds { get; init; }
 
+    /// <summary>The oldest of the volumes' last drills or samples; null if one has had neither.</summary>
+    public DateTimeOffset? SampledAt { get; init; }
+
     public string Drill =>
         (DrilledAt, DrillSeconds) switch
         {
-            (null, _) => "none yet",
+            (null, _) => SampledAt is { } at ? $"none yet; a part was read on {at:yyyy-MM-dd}" : "none yet",
             ({ } at, null) => $"read, but not restored, on {at:yyyy-MM-dd}",
             ({ } at, { } seconds) => $"{Spoken(TimeSpan.FromSeconds(seconds))} on {at:yyyy-MM-dd}",
         };
@@ -82,6 +108,27 @@ public sealed record BackupCoverage(
     /// <summary>Whether Trireme can back the volume up.</summary>
     public static bool IsBuiltIn(PersistentVolume volume) =>
         volume.Spec?.Csi?.Driver == ReplicatedStorage.Driver || LocalVolumes.NodeOf(volume) is not null;
+
+    /// <summary>Whether the data lies on the cluster's own nodes, where no outside system protects it.</summary>
+    public static bool IsOnNodes(PersistentVolume volume) =>
+        IsBuiltIn(volume)
+        || volume.Spec
+            is { Local: not null }
+                or { HostPath: not null }
+                or {
+                    Csi.Driver: "driver.longhorn.io" or "local.csi.openebs.io" or "zfs.csi.openebs.io" or "topolvm.io"
+                };
+
+    /// <summary>Why a bound claim is not backed up; null if it is.</summary>
+    public static string? OmissionOf(PersistentVolumeClaim claim, PersistentVolume volume) =>
+        (IsBuiltIn(volume), IsWanted(claim)) switch
+        {
+            (true, true) => null,
+            (true, false) => "it is ephemeral, or its backups are turned off",
+            _ when IsOnNodes(volume) =>
+                "its data is on the nodes, but only the classes local and replicated are backed up",
+            _ => "its volume belongs to other storage",
+        };
 
     /// <summary>False for an ephemeral claim, and for one whose backups are turned off.</summary>
     public static bool IsWanted(PersistentVolumeClaim claim) =>
@@ -102,6 +149,9 @@ public sealed record BackupCoverage(
         };
         var saved = volumes.Select(volume => BackupAnnotations.LastAt(volume, objects?.Target)).Append(objects?.Taken);
         var drills = volumes.Select(volume => BackupAnnotations.TimeOf(volume, BackupAnnotations.LastDrill)).ToList();
+        var samples = volumes
+            .Zip(drills, (volume, drill) => BackupAnnotations.TimeOf(volume, BackupAnnotations.LastSample) ?? drill)
+            .ToList();
         var durations = volumes.Select(DrillSecondsOf).ToList();
         return new(space, [.. volumes.Select(ClaimOf)], gap is null ? saved.Min() : null, gap)
         {
@@ -114,6 +164,7 @@ public sealed record BackupCoverage(
                 select $"claim {space}/{ClaimOf(volume)}: {text}",
             ],
             DrilledAt = drills.Contains(null) ? null : drills.Min(),
+            SampledAt = samples.Contains(null) ? null : samples.Min(),
             DrillSeconds = durations.Contains(null) ? null : durations.Sum(),
         };
     }

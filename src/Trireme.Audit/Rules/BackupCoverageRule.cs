@@ -29,10 +29,9 @@ internal sealed class BackupCoverageRule()
             var objects = cluster.ControlPlane.TargetSnapshot;
             var coverage = BackupCoverage.Of(workload.Namespace ?? "", volumes, objects);
 
-            // Other drivers' volumes may have backups of their own.
+            // Outside storage may have backups of its own.
             var isAtRisk =
-                coverage.Warnings.Count > 0
-                || (coverage.Gap is not null && volumes.TrueForAll(BackupCoverage.IsBuiltIn));
+                coverage.Warnings.Count > 0 || (coverage.Gap is not null && volumes.Exists(BackupCoverage.IsOnNodes));
             string[] facts =
             [
                 $"a fire would cost {coverage.Loss(cluster.Inventory.Now)}",

@@ -106,5 +106,5 @@ internal static class RecoveryPlanner
         from volume in backup.Volumes
         let isEmpty = volume.Taken is null && (source.AllowEmptyVolumes || !volume.IsWanted)
         where isEmpty || volume is { Taken: not null, Warning: not null }
-        select $"claim {volume.Claim}: {(isEmpty ? "it has no backup, and gets an empty volume" : volume.Warning)}";
+        select $"claim {volume.Claim}: {(isEmpty ? $"{volume.Warning ?? "it has no backup"}, and gets an empty volume" : volume.Warning)}";
 }

@@ -38,29 +38,38 @@ internal sealed class FirstServer(RecoverySource source, string? chosen, Action<
         CancellationToken stop
     )
     {
-        var (target, repository) = await source.OpenAsync(directory, say, time, stop);
+        var (_, repository) = await source.OpenAsync(directory, say, time, stop);
         using (repository)
         {
-            var saved = await new BackupSearch(target, source.ParseKey(), scratch, time).OpenAsync(
+            var catalog = await BackupCatalog.ReadAsync(repository, stop);
+            var saved = await new BackupSearch(repository, catalog, scratch, time) { Warn = say }.OpenAsync(
                 chosen ?? source.Backup,
                 null,
                 _ => true,
                 stop
             );
             saved = saved with { AsOf = IsLatest ? null : saved.Taken };
-            var (index, volumes) = (await BackupIndex.ReadAsync(repository, stop), new List<VolumeFacts>());
+            var (copies, volumes) = (CopyFinder.Of(repository, catalog, saved), new List<VolumeFacts>());
             foreach (var (claim, volume) in saved.Claims.Where(bound => BackupCoverage.IsBuiltIn(bound.Volume)))
             {
-                var backup = await saved.FindVolumeAsync(index, volume.Metadata.Name!, stop);
+                var found = await copies.FindAsync(volume.Metadata.Name!, stop);
                 volumes.Add(
                     new(
                         $"{NamespacedName.Of(claim)}",
                         volume.Spec?.Csi is not null,
                         BackupCoverage.IsWanted(claim),
-                        backup?.Manifest is null ? null : backup.Name.Taken,
-                        backup is null ? null : backup.Error ?? saved.DoubtAbout(backup)
+                        found.Backup?.Name.Taken,
+                        found.Note
                     )
                 );
+            }
+
+            var elsewhere = (await catalog.FindAsync(saved.Name, stop)).Set?.Volumes.Where(entry =>
+                entry.Omission is not null && !volumes.Exists(volume => volume.Claim == entry.Name)
+            );
+            foreach (var entry in elsewhere ?? [])
+            {
+                say($"{entry.Name} is not in the backup: {entry.Omission}");
             }
 
             var id = saved
@@ -76,6 +85,11 @@ internal sealed class FirstServer(RecoverySource source, string? chosen, Action<
     {
         var (target, repository) = await source.OpenAsync(directory, say, time, stop);
         using (repository)
+        {
+            return await repository.RetryAsync(DownloadAsync, stop);
+        }
+
+        async Task<OpenedSnapshot> DownloadAsync()
         {
             await using var stream = await target.OpenAsync(chosen!, stop);
             return await OpenedSnapshot.OpenAsync(chosen!, stream, source.ParseKey(), directory, time, stop);

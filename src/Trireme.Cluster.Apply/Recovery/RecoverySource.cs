@@ -35,7 +35,7 @@ public sealed record RecoverySource(string Target, string Key, string Backup)
     {
         var key = ParseKey();
         var target = await SnapshotTargets.OpenForRecoveryAsync(directory, Target, Credentials, warn, time, stop);
-        return (target, new(target, key));
+        return (target, new(target, key, new(time, warn)));
     }
 }
 

@@ -93,7 +93,7 @@ internal sealed class SiteRefill(PhaseContext context, RecoverySource source)
 
     private async Task FillAsync(RecoveryRecord record, CancellationToken stop)
     {
-        using var ceph = BackupContext.TryConnect(context.Directory);
+        using var ceph = CephVolumes.TryConnect(context.Directory);
         using var nodes = new NodeClient(_client, context.Directory, context.Time);
         using var repository = (await source.OpenAsync(context.Directory, context.Say, context.Time, stop)).Repository;
         var restorer = new ClaimRestorer(
@@ -106,9 +106,13 @@ internal sealed class SiteRefill(PhaseContext context, RecoverySource source)
             },
             repository
         );
-        var (index, former) = (
-            await BackupIndex.ReadAsync(repository, stop),
-            new BackupSite([.. BackupSite.Of(context.Directory).Lineage.Skip(1)])
+        var former = new BackupSite([.. BackupSite.Of(context.Directory).Lineage.Skip(1)]);
+        var copies = new CopyFinder(
+            repository,
+            await BackupCatalog.ReadAsync(repository, stop),
+            record.Snapshot,
+            former,
+            isLatest: record.AsOf is null
         );
         var present = (await _client.ListAsync<PersistentVolume>(null, null, stop))
             .Items.Select(volume => volume.Metadata.Name)
@@ -116,22 +120,22 @@ internal sealed class SiteRefill(PhaseContext context, RecoverySource source)
         var claims = (await _client.ListAsync<PersistentVolumeClaim>(null, null, stop)).Items.FindAll(claim =>
             claim is { Metadata.DeletionTimestamp: null, Spec.VolumeName: [_, ..] volume } && !present.Contains(volume)
         );
-        var backups = new List<(PersistentVolumeClaim Claim, StoredBackup? Backup)>();
+        var backups = new List<(PersistentVolumeClaim Claim, FoundCopy Copy)>();
         foreach (var claim in claims)
         {
-            backups.Add((claim, await index.FindAsync(claim.Spec!.VolumeName!, former, record.AsOf, stop)));
+            backups.Add((claim, await copies.FindAsync(claim.Spec!.VolumeName!, stop)));
         }
 
         // Smallest first, so that most applications serve while the largest volumes are copied.
         var ordered = backups.OrderBy(pair =>
-            pair.Backup?.Manifest is { } manifest ? manifest.ContentBytes ?? manifest.Source.Capacity : 0
+            pair.Copy.Backup?.Manifest is { } manifest ? manifest.ContentBytes ?? manifest.Source.Capacity : 0
         );
         var failed = 0;
-        foreach (var (number, (claim, backup)) in ordered.Index())
+        foreach (var (number, (claim, copy)) in ordered.Index())
         {
             try
             {
-                await FillAsync(claim, backup, $"volume {number + 1} of {claims.Count}, {NamespacedName.Of(claim)}");
+                await FillAsync(claim, copy, $"volume {number + 1} of {claims.Count}, {NamespacedName.Of(claim)}");
             }
             catch (Exception error) when (!stop.IsCancellationRequested && ExpectedFailure.Is(error))
             {
@@ -148,9 +152,9 @@ internal sealed class SiteRefill(PhaseContext context, RecoverySource source)
             );
         }
 
-        async Task FillAsync(PersistentVolumeClaim claim, StoredBackup? backup, string label)
+        async Task FillAsync(PersistentVolumeClaim claim, FoundCopy copy, string label)
         {
-            if (backup?.Manifest is { } manifest)
+            if (copy.Backup is { Manifest: { } manifest } backup)
             {
                 var size = manifest.ContentBytes is { } bytes ? $" {StoredBackup.Size(bytes)}" : "";
                 context.Say($"{label}: restoring{size} as of {BackupAnnotations.Format(backup.Name.Taken)}");
@@ -163,14 +167,12 @@ internal sealed class SiteRefill(PhaseContext context, RecoverySource source)
             }
             else if (source.AllowEmptyVolumes || !BackupCoverage.IsWanted(claim))
             {
-                context.Say($"{label}: it has no backup, and gets an empty volume");
+                context.Say($"{label}: {copy.Note}, and gets an empty volume");
                 await restorer.EmptyAsync(claim, stop);
             }
             else
             {
-                throw new PhaseException(
-                    $"{backup?.Error ?? "it has no backup"}. With --allow-empty-volumes it gets an empty volume"
-                );
+                throw new PhaseException($"{copy.Note}. With --allow-empty-volumes it gets an empty volume");
             }
         }
     }

@@ -76,7 +76,7 @@ public static class SnapshotArchive
         }
         catch (Exception e) when (e is InvalidDataException or InvalidOperationException or JsonException or EndOfStreamException)
         {
-            throw new SnapshotException($"The snapshot is damaged: {e.Message.TrimEnd('.')}", e);
+            throw new SnapshotException($"The snapshot is damaged: {e.Message.TrimEnd('.')}", e) { IsDamage = true };
         }
     }
 
@@ -134,7 +134,7 @@ public static class SnapshotArchive
         var read = await source.ReadAtLeastAsync(magic, magic.Length, throwOnEndOfStream: false, cancellationToken);
         if (read < magic.Length || !magic.AsSpan(0, s_magic.Length - 1).SequenceEqual(s_magic.AsSpan(0, s_magic.Length - 1)))
         {
-            throw new SnapshotException("The file is not a Trireme snapshot");
+            throw new SnapshotException("The file is not a Trireme snapshot") { IsDamage = true };
         }
 
         if (magic[^2] != s_magic[^1] || magic[^1] != '\n')
@@ -160,7 +160,7 @@ public static class SnapshotArchive
         }
         catch (JsonException e)
         {
-            throw new SnapshotException($"The snapshot header is damaged: {e.Message.TrimEnd('.')}", e);
+            throw new SnapshotException($"The snapshot header is damaged: {e.Message.TrimEnd('.')}", e) { IsDamage = true };
         }
     }
 }

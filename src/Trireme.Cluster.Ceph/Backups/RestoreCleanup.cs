@@ -19,7 +19,7 @@ public static class RestoreCleanup
     )
     {
         var logger = loggers.CreateLogger<VolumeRestorer>();
-        using var ceph = BackupContext.Connect(directory);
+        using var ceph = CephVolumes.TryConnect(directory) ?? throw new BackupException(BackupContext.NoStorage);
         var context = new BackupContext(directory, ceph, time, logger);
         await Loops.EveryAsync(s_period, time, CleanUpAsync, cancellationToken, LoopWatch.Unbounded);
 
@@ -28,7 +28,7 @@ public static class RestoreCleanup
             try
             {
                 await context.Mount.RemoveAbandonedAsync();
-                if (await VolumeRestorer.UnfinishedAsync(ceph, stop) is not null)
+                if (await VolumeRestorer.UnfinishedAsync(ceph.Client, stop) is not null)
                 {
                     await BackupLock.Restores.RunAsync(
                         client,

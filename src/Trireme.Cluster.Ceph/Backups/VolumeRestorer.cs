@@ -41,7 +41,7 @@ public sealed class VolumeRestorer(BackupContext context, bool isDrill = false)
         }
 
         using var chunks = await repository.OpenChunksAsync(backup.Name.Series, cancellationToken);
-        await chunks.VerifyAsync(manifest, readData: false, cancellationToken);
+        await chunks.RequireAsync(manifest, cancellationToken);
         var staging = transfer.StagingFor(volume);
         var note = $"{staging} {Guid.NewGuid()}";
         await context.Ceph.RunAsync(

@@ -31,6 +31,13 @@ public sealed record ClusterStatus
     /// <summary>What the loss of the site would cost, for each namespace that has volumes.</summary>
     public IReadOnlyList<BackupCoverage> Backups { get; init => field = value ?? []; } = [];
 
+    /// <summary>The backups at the snapshotTarget; absent until one is recorded.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public BackupStatus? BackupTarget { get; init; }
+
+    /// <summary>The data on the nodes that no backup saves, each with the reason.</summary>
+    public IReadOnlyList<string> NotBackedUp { get; init => field = value ?? []; } = [];
+
     /// <summary>Running, waiting and recent actions; null without a machine's data directory.</summary>
     public AutomationStatus? Automation { get; init; }
 

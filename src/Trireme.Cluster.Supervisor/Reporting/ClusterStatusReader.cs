@@ -7,6 +7,7 @@ using Trireme.Api.Models.Discovery.V1;
 using Trireme.Api.Pods;
 using Trireme.Api.Volumes;
 using Trireme.Client;
+using Trireme.Cluster.Backups;
 using Trireme.Cluster.Balancing;
 using Trireme.Cluster.Disruptions;
 using Trireme.Cluster.Engines;
@@ -47,7 +48,8 @@ public sealed class ClusterStatusReader(IApiClient client, MachineDirectory? dir
         var leasesTask = TryAsync(LeadersAsync, "Leases", warnings, cancellationToken);
         var sliceTask = TryAsync(stop => client.FindAsync<EndpointSlice>("default", "kubernetes", stop), "API servers", warnings, cancellationToken);
         var snapshotTask = TryAsync<List<SnapshotRecord>>(async stop => await SnapshotRecord.ReadAsync(client, stop) is { } taken ? [taken] : [], "Snapshots", warnings, cancellationToken);
-        var volumesTask = TryAsync(BackedVolumesAsync, "Volumes", [], cancellationToken);
+        var volumesTask = TryAsync(VolumesAsync, "Volumes", [], cancellationToken);
+        var recordTask = TryAsync(stop => BackupRecord.ReadAsync(client, stop), "Backups", [], cancellationToken);
         var membersTask = TryAsync(stop => MembersAsync(directory, QuorumTimeout, time, stop), "etcd members", warnings, cancellationToken, QuorumTimeout);
         var supervisorTask = TryAsync(SupervisorAsync, "This machine's supervisor", warnings, cancellationToken);
         var storageTask = TryAsync(stop => StorageHealth.ReadAsync(client, time, stop), "Replicated storage", [], cancellationToken);
@@ -82,7 +84,11 @@ public sealed class ClusterStatusReader(IApiClient client, MachineDirectory? dir
             warnings.Add(fallback);
         }
 
-        var backups = (await volumesTask ?? []).GroupBy(v => v.Spec!.ClaimRef!.Namespace ?? "").OrderBy(space => space.Key, StringComparer.Ordinal)
+        var (claims, volumes) = await volumesTask ?? new([], []);
+        var record = await recordTask is { } found && found.Target == (config is { IsServer: true } ? config.SnapshotTarget : snapshot?.Target) ? found : null;
+        warnings.AddRange(record?.Warnings() ?? []);
+        var wanted = claims.Where(BackupCoverage.IsWanted).Select(claim => claim.Metadata.Uid).ToHashSet();
+        var backups = volumes.Where(volume => wanted.Contains(volume.Spec?.ClaimRef?.Uid)).GroupBy(v => v.Spec!.ClaimRef!.Namespace ?? "").OrderBy(space => space.Key, StringComparer.Ordinal)
             .Select(space => BackupCoverage.Of(space.Key, [.. space], snapshot?.AtTarget)).ToList();
         warnings.AddRange(backups.SelectMany(coverage => coverage.Warnings));
         if (automation?.Paused is { } pause)
@@ -109,6 +115,8 @@ public sealed class ClusterStatusReader(IApiClient client, MachineDirectory? dir
             Zones = zones,
             Snapshot = snapshot,
             Backups = backups,
+            BackupTarget = BackupStatus.Of(record, volumes, time.GetUtcNow()),
+            NotBackedUp = BackupStatus.Unprotected(record, claims, volumes),
             Automation = automation,
             Storage = storage,
             Rollout = (await rolloutsTask)?.Record.Latest,
@@ -252,12 +260,8 @@ public sealed class ClusterStatusReader(IApiClient client, MachineDirectory? dir
         return $"{what}: run 'trireme snapshot save' on a server to see the error";
     }
 
-    private async Task<List<PersistentVolume>?> BackedVolumesAsync(CancellationToken cancellationToken)
-    {
-        var claims = await client.ListAsync<PersistentVolumeClaim>(null, null, cancellationToken);
-        var wanted = claims.Items.Where(BackupCoverage.IsWanted).Select(claim => claim.Metadata.Uid).ToHashSet();
-        return (await client.ListAsync<PersistentVolume>(null, null, cancellationToken)).Items.FindAll(volume => wanted.Contains(volume.Spec?.ClaimRef?.Uid));
-    }
+    private async Task<Tuple<List<PersistentVolumeClaim>, List<PersistentVolume>>?> VolumesAsync(CancellationToken cancellationToken) =>
+        new((await client.ListAsync<PersistentVolumeClaim>(null, null, cancellationToken)).Items, (await client.ListAsync<PersistentVolume>(null, null, cancellationToken)).Items);
 
     private async Task<SupervisorResponse?> SupervisorAsync(CancellationToken cancellationToken) =>
         directory is not null && Directory.Exists(directory.Run) ? await new SupervisorClient(directory).SendAsync(new SupervisorRequest("list"), cancellationToken) : null;

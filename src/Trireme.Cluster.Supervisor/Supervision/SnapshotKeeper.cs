@@ -90,22 +90,23 @@ internal sealed class SnapshotKeeper(
             }
 
             var last = await SnapshotRecord.ReadAsync(client, cancellationToken);
-            var (current, policy) = (config(), BackupPolicy.Of(config()));
+            var (current, policy) = (config(), BackupPolicy.Of(config(), directory));
             var mayTry = current.HoldsStore && policy.Retention.Interval > TimeSpan.Zero && !(_failedAt is { } failed && time.GetElapsedTime(failed) < s_retry);
 
             // A snapshot that went to an earlier target does not count.
             var isOfOtherTarget = last?.Target is { } target && target != (policy.Target ?? "");
-            var isDue = mayTry && (policy.Retention.IsDue(last?.Taken, time.GetUtcNow()) || isOfOtherTarget);
-            var isRound = await _volumes.TendAsync(policy, isDue, cancellationToken);
-            if (isDue || (mayTry && isRound))
-            {
-                await SaveAsync(IsProofDue(last, time.GetUtcNow()), [], cancellationToken);
-            }
-            else if (mayTry && last?.Warning is not null)
+            var plan = await _volumes.TendAsync(policy, isOfOtherTarget ? null : last?.Taken, cancellationToken);
+            var isDue = plan?.IsSetDue ?? (policy.Retention.IsDue(last?.Taken, time.GetUtcNow()) || isOfOtherTarget);
+            var hasFallenBack = last?.Warning is not null && !isOfOtherTarget && (!isDue || last.Taken >= plan?.RoundStarted);
+            if (mayTry && (isDue || hasFallenBack))
             {
                 // Naming the target turns the fallback off, so that retries do not pile up local snapshots.
-                string[] options = ["--to", config().SnapshotTarget ?? directory.Snapshots];
-                await SaveAsync(IsProofDue(last, time.GetUtcNow()), options, cancellationToken);
+                string[] options = hasFallenBack ? ["--to", current.SnapshotTarget ?? directory.Snapshots] : [];
+                await SaveAsync(IsProofDue(last, time.GetUtcNow()) && plan?.MayProveSnapshot != false, options, cancellationToken);
+            }
+            else if (plan is not null)
+            {
+                _volumes.TendHistory(plan, cancellationToken);
             }
 
             return true;

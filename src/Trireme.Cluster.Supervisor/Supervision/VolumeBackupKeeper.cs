@@ -5,7 +5,7 @@ using Trireme.Cluster.Backups;
 
 namespace Trireme.Cluster.Supervision;
 
-/// <summary>Starts the volumes' backups and drills when they are due. Each runs in a process of its own.</summary>
+/// <summary>Starts the volumes' backups, drills and pruning when they are due. Each runs in a process of its own.</summary>
 internal sealed class VolumeBackupKeeper(
     MachineDirectory directory,
     Func<IReadOnlyList<string>> program,
@@ -20,53 +20,72 @@ internal sealed class VolumeBackupKeeper(
     // Without a target, there is only a warning to keep current.
     private static readonly TimeSpan s_idleInterval = TimeSpan.FromMinutes(30);
 
-    // Well before the snapshot would count as overdue.
-    private static readonly TimeSpan s_maxSnapshotDelay = TimeSpan.FromMinutes(10);
+    // A short round gets its snapshot without waiting for the next tick.
+    private static readonly TimeSpan s_roundWait = TimeSpan.FromSeconds(50);
 
     private readonly BackupScheduler _scheduler = new(client, new(directory, null, time, logger), events);
     private readonly Job _backups = new();
     private readonly Job _drills = new();
+    private readonly Job _pruning = new();
     private long? _checkedAt;
 
-    /// <summary>Starts what is due. In a round it waits a while for the volumes, because the snapshot comes last.</summary>
+    /// <summary>Starts what is due.</summary>
     /// <param name="policy">The current settings.</param>
-    /// <param name="isSnapshotDue">A snapshot takes the volumes along, as they take it.</param>
+    /// <param name="lastSnapshot">When the target last got one.</param>
     /// <param name="cancellationToken">Kills the processes.</param>
-    /// <returns>Whether a round has begun, which needs a snapshot.</returns>
-    public async Task<bool> TendAsync(BackupPolicy policy, bool isSnapshotDue, CancellationToken cancellationToken)
+    /// <returns>What is due afterwards; null without a target.</returns>
+    public async Task<BackupPlan?> TendAsync(
+        BackupPolicy policy,
+        DateTimeOffset? lastSnapshot,
+        CancellationToken cancellationToken
+    )
     {
         if (policy.Target is null && _checkedAt is { } last && time.GetElapsedTime(last) < s_idleInterval)
         {
-            return false;
+            return null;
         }
 
-        var due = await _scheduler.ReportAsync(policy, cancellationToken);
+        var plan = await _scheduler.ReportAsync(policy, cancellationToken);
         _checkedAt = time.GetTimestamp();
-        if (due.IsDrillDue && MayStart(_drills))
+        if (policy.Target is null)
+        {
+            return null;
+        }
+
+        plan = plan.IsRoundDue(lastSnapshot) ? await _scheduler.BeginRoundAsync(policy, cancellationToken) : plan;
+
+        // Each volume has its own delay after a failure, so that none holds up the others.
+        if (plan.Due.Count > 0 && _backups.Running.IsCompleted)
+        {
+            Start(_backups, ["backup", "create", "--due"], cancellationToken);
+            if (plan.HasPendingVolumes)
+            {
+                await _backups
+                    .Running.WaitAsync(s_roundWait, time, cancellationToken)
+                    .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                plan = await _scheduler.PlanAsync(policy, cancellationToken);
+            }
+        }
+
+        return plan;
+    }
+
+    /// <summary>Starts pruning or drills. Nothing is deleted during a drill, so they take turns.</summary>
+    public void TendHistory(BackupPlan plan, CancellationToken cancellationToken)
+    {
+        if (!_pruning.Running.IsCompleted || !_drills.Running.IsCompleted)
+        {
+            return;
+        }
+
+        if (plan.IsPruneDue && MayStart(_pruning))
+        {
+            Start(_pruning, ["backup", "prune"], cancellationToken);
+        }
+        else if (plan.NextDrill() is not null && MayStart(_drills))
         {
             Start(_drills, ["backup", "verify", "--due"], cancellationToken);
         }
-
-        var isRound = due.HasClaims && (due.IsRoundDue || isSnapshotDue);
-        if (!(isRound || due.IsAnyDue) || !(MayStart(_backups) || (isSnapshotDue && _backups.Running.IsCompleted)))
-        {
-            return false;
-        }
-
-        Start(
-            _backups,
-            ["backup", "create", "--due", .. isRound ? ["--round"] : Array.Empty<string>()],
-            cancellationToken
-        );
-        if (isRound)
-        {
-            var limit = TimeSpan.FromTicks(Math.Min(policy.Retention.Interval.Ticks / 2, s_maxSnapshotDelay.Ticks));
-            await _backups
-                .Running.WaitAsync(limit, time, cancellationToken)
-                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        }
-
-        return isRound;
     }
 
     private bool MayStart(Job job) =>

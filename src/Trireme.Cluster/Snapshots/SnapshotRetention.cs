@@ -6,7 +6,14 @@ namespace Trireme.Cluster.Snapshots;
 /// <param name="KeepFor">How long they are kept; zero for as long as there are not too many.</param>
 public sealed record SnapshotRetention(TimeSpan Interval, int Keep, TimeSpan KeepFor)
 {
-    /// <summary>Which of a cluster's snapshots may go. The newest stays, however old it is.</summary>
+    public const int DefaultKeep = 28;
+
+    /// <summary>Whether a target also keeps older backups by age. Any other count than the default is a limit that the user chose.</summary>
+    public bool KeepsHistory => Keep == DefaultKeep;
+
+    public bool IsTooOld(DateTimeOffset taken, DateTimeOffset now) => KeepFor > TimeSpan.Zero && now - taken > KeepFor;
+
+    /// <summary>Which of the snapshots in a data directory may go. The newest stays, however old it is.</summary>
     public IReadOnlyList<string> Expired(IEnumerable<string> names, DateTimeOffset now) =>
     [
         .. names.Where(n => SnapshotName.TimeOf(n) is not null).OrderByDescending(SnapshotName.TimeOf)

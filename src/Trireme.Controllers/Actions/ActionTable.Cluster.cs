@@ -336,11 +336,11 @@ public static partial class ActionTable
                 Deadline = NoWait,
                 StopsInPause = false,
             },
-            new("Take and prune snapshots", "guides/backup-restore.md")
+            new("Take and prune backups", "guides/backup-restore.md")
             {
                 Evidence = "`snapshotInterval` has passed",
                 Check = "Restore tests",
-                WayBack = "None for a pruned snapshot",
+                WayBack = "None for a pruned backup",
                 Deadline = "An overdue snapshot raises an alert",
                 StopsInPause = false,
                 OptOut = "`snapshotInterval: 0`",

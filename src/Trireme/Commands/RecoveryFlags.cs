@@ -50,7 +50,8 @@ internal sealed class RecoveryFlags
         }
 
         var key = parsed.GetValue(_key) ?? ReadKey(Path.Combine(folder, $"{file.Name}.recovery-key"));
-        return new RecoverySource(target, key.ToString(), parsed.GetValue(_backup) ?? SavedCluster.Latest)
+        var place = SnapshotTargets.WithOptionsOf(target, file.Settings.GetValueOrDefault("snapshotTarget"));
+        return new RecoverySource(place, key.ToString(), parsed.GetValue(_backup) ?? SavedCluster.Latest)
         {
             AllowEmptyVolumes = parsed.GetValue(_allowEmpty),
         }.WithCredentials(file.Settings);

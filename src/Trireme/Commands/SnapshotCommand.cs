@@ -1,8 +1,6 @@
 using System.CommandLine;
 using System.Globalization;
 using Spectre.Console;
-using Trireme.Api.Volumes;
-using Trireme.Client;
 using Trireme.Cluster;
 using Trireme.Cluster.Engines;
 using Trireme.Cluster.Phases;
@@ -32,77 +30,15 @@ internal static class SnapshotCommand
             var config = MachineOptions.LoadServer(directory);
             using var loggers = MachineOptions.Loggers(parsed, verbosity, MachineClock.Time);
             using var context = new PhaseContext(directory, config, loggers, MachineClock.Time);
-            await SaveAsync(context, parsed.GetValue(to), parsed.GetRequiredValue(reason), parsed.GetValue(prove), parsed.GetValue(prune), cancellationToken);
+            await SnapshotSaver.SaveAsync(context, new(parsed.GetValue(to), parsed.GetRequiredValue(reason)) { Proves = parsed.GetValue(prove), Prunes = parsed.GetValue(prune) }, cancellationToken);
             return ExitCode.Done;
         });
     }
 
-    /// <summary>Takes a snapshot, reads it back, and records it. Returns its name.</summary>
-    /// <exception cref="SnapshotException">It is not where it was meant to be, which scripts take success to mean.</exception>
-    public static async Task<string> SaveAsync(PhaseContext context, string? to, string reason, bool prove, bool prune, CancellationToken cancellationToken)
-    {
-        var (directory, config) = (context.Directory, context.Config);
-        using var locations = SnapshotOptions.Open(directory, to);
-        var taken = await new SnapshotTaker(directory, config, MachineClock.Time, context.Logger, Console.WriteLine).TakeAsync(locations, reason, cancellationToken);
-        var (target, key) = (taken.Target, SnapshotOptions.KeyOf(directory, null));
-        Console.WriteLine($"Saved {taken.Header.Objects} objects in {taken.Name} ({Size(taken.Bytes)}) in {target.Place}");
-
-        // A copy elsewhere must not delay the next snapshot to the target.
-        var isScheduled = config.SnapshotTarget is null || SnapshotOptions.IsConfigured(config, to);
-
-        // Before the proof: one that cannot be proved counts as taken, else its successors would come every few minutes and push out all good ones.
-        await (isScheduled ? NoteAsync(context, taken, null, null, cancellationToken) : Task.CompletedTask);
-        if (prune)
-        {
-            await PruneAsync(directory, config, locations.Fallback, dryRun: false, cancellationToken);
-            if (target != locations.Fallback)
-            {
-                await PruneAsync(directory, config, target, dryRun: false, cancellationToken);
-            }
-        }
-
-        var proof = prove ? await ProveAsync(directory, target, taken.Name, key, cancellationToken) : null;
-        TargetSnapshot? atTarget = null;
-        if (isScheduled && taken.Warning is null && config.SnapshotTarget is { } setting)
-        {
-            await (prove ? Task.CompletedTask : ReadBackAsync(target, taken.Name, key, cancellationToken));
-            atTarget = new(setting, taken.Header.Created, SnapshotTargets.IsOnOwnDisk(directory, setting));
-        }
-
-        await (isScheduled && (prove || atTarget is not null) ? NoteAsync(context, taken, proof, atTarget, cancellationToken) : Task.CompletedTask);
-        return taken.Warning is { } warning ? throw new SnapshotException(warning) : taken.Name;
-    }
-
-    private static async Task<SnapshotHeader> ReadBackAsync(ISnapshotTarget target, string name, RecoveryKey key, CancellationToken cancellationToken)
+    public static async Task<SnapshotHeader> ReadBackAsync(ISnapshotTarget target, string name, RecoveryKey key, CancellationToken cancellationToken)
     {
         await using var stream = await target.OpenAsync(name, cancellationToken);
         return (await SnapshotArchive.OpenAsync(stream, key, null, cancellationToken)).Header;
-    }
-
-    // The snapshot is there whether the cluster can note it or not.
-    private static async Task NoteAsync(PhaseContext context, TakenSnapshot taken, DrillResult? proof, TargetSnapshot? atTarget, CancellationToken cancellationToken)
-    {
-        try
-        {
-            var before = await SnapshotRecord.ReadAsync(context.Admin(), cancellationToken);
-            await new SnapshotRecord
-            {
-                Name = taken.Name,
-                Taken = taken.Header.Created,
-                Machine = taken.Header.Machine,
-                Place = taken.Target.Place,
-                Target = context.Config.SnapshotTarget ?? "",
-                AtTarget = atTarget ?? (before?.AtTarget?.Target == context.Config.SnapshotTarget ? before?.AtTarget : null),
-                Warning = taken.Warning,
-                DatabaseBytes = taken.Header.DatabaseBytes,
-                Proved = proof?.Finished ?? before?.Proved,
-                ProofSeconds = proof?.Duration.TotalSeconds ?? before?.ProofSeconds,
-            }.WriteAsync(context.Admin(), cancellationToken);
-        }
-        catch (Exception e) when (e is ApiException or ApiUnavailableException)
-        {
-            Console.WriteLine($"The snapshot could not be recorded in the API, so 'trireme status' will not show it: {e.Message}");
-        }
     }
 
     public static async Task<DrillResult> ProveAsync(MachineDirectory directory, ISnapshotTarget target, string name, RecoveryKey key, CancellationToken cancellationToken)
@@ -198,34 +134,14 @@ internal static class SnapshotCommand
         {
             var directory = MachineOptions.Directory(parsed, dataDirectory);
             var config = MachineOptions.LoadServer(directory);
-            using var locations = SnapshotOptions.Open(directory, parsed.GetValue(from));
-            await PruneAsync(directory, config, locations.Fallback, parsed.GetValue(dryRun), cancellationToken);
-            await PruneAsync(directory, config, locations.Primary, parsed.GetValue(dryRun), cancellationToken);
+            var place = parsed.GetValue(from) is { } given ? SnapshotOptions.Absolute(given) : config.SnapshotTarget;
+            await (parsed.GetValue(from) is null ? SnapshotSaver.PruneLocalAsync(directory, config, parsed.GetValue(dryRun), cancellationToken) : Task.CompletedTask);
+            await (place is null ? Task.CompletedTask : SnapshotSaver.PruneAsync(directory, config, place, parsed.GetValue(dryRun), cancellationToken));
             return ExitCode.Done;
         });
     }
 
-    // Each place counts by itself: local snapshots must not push out those that would survive this machine.
-    private static async Task PruneAsync(MachineDirectory directory, MachineConfig config, ISnapshotTarget? target, bool dryRun, CancellationToken cancellationToken)
-    {
-        if (target is null)
-        {
-            return;
-        }
-
-        var own = (await target.ListAsync(cancellationToken)).Select(s => s.Name).Where(n => SnapshotName.IsOf(n, SnapshotOptions.SiteOf(directory)!));
-        foreach (var name in config.SnapshotRetention.Expired(own, MachineClock.Time.GetUtcNow()))
-        {
-            if (!dryRun)
-            {
-                await target.DeleteAsync(name, cancellationToken);
-            }
-
-            Console.WriteLine($"{(dryRun ? "Would remove" : "Removed")} {name}");
-        }
-    }
-
-    private static Command Key()
+    public static Command Key()
     {
         var dataDirectory = MachineOptions.DataDirectory();
         return new Command("key", "Show the recovery key that decrypts snapshots; store it away from them and the servers") { dataDirectory }.Runs((parsed, _) =>
@@ -254,7 +170,7 @@ internal static class SnapshotCommand
         });
     }
 
-    private static string Size(long bytes) => string.Create(CultureInfo.InvariantCulture, $"{bytes / 1048576.0:0.0} MiB");
+    public static string Size(long bytes) => string.Create(CultureInfo.InvariantCulture, $"{bytes / 1048576.0:0.0} MiB");
 
     private static string Spoken(TimeSpan time) => time.TotalMinutes < 2
         ? string.Create(CultureInfo.InvariantCulture, $"{time.TotalSeconds:0} s")

@@ -152,6 +152,16 @@ internal static class StatusCommand
             console.MarkupLine($"[bold]Snapshot[/] {Tables.Plain($"{last.Name}, taken {MachineOptions.Format(last.Taken)} on {last.Machine}, in {last.Place}{proof}")}");
         }
 
+        if (status.BackupTarget is { } target)
+        {
+            console.MarkupLine($"[bold]Backups[/] {Tables.Plain(BackupText.Of(target))}");
+        }
+
+        foreach (var omission in BackupText.Shorten(status.NotBackedUp))
+        {
+            console.MarkupLine($"[bold]Not backed up[/] {Tables.Plain(omission)}");
+        }
+
         var backups = Tables.Create("NAMESPACE", "VOLUMES", "A FIRE WOULD COST", "LAST DRILL");
         foreach (var b in status.Backups)
         {

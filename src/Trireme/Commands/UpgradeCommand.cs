@@ -4,6 +4,7 @@ using System.Text.Json;
 using Spectre.Console;
 using Trireme.Client;
 using Trireme.Cluster;
+using Trireme.Cluster.Backups;
 using Trireme.Cluster.Engines;
 using Trireme.Cluster.Packaging;
 using Trireme.Cluster.Phases;
@@ -81,6 +82,12 @@ internal static class UpgradeCommand
             if (await context.Readiness.ReadAsync(new RolloutStore(context.Admin()).ReadAsync, cancellationToken) is { IsActive: true, IsReboot: true })
             {
                 throw new PhaseException("A reboot is in progress: see 'trireme rollout status'");
+            }
+
+            var record = await context.Readiness.ReadAsync(stop => BackupRecord.ReadAsync(context.Admin(), context.Config.SnapshotTarget, stop), cancellationToken);
+            if (BackupText.OfRollback(former.Version.Own, record, context.Config.SnapshotRetention) is { } loss)
+            {
+                Console.WriteLine($"[backups] {loss}");
             }
 
             // An upgrade to a former version is one all the same, and that version knows best what it needs.

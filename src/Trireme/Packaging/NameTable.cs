@@ -208,19 +208,26 @@ internal static class NameTable
             "What `trireme import` copied",
             "get-started/import.md"
         ),
+        new(
+            "trireme.dev/restore",
+            "ValidatingAdmissionPolicy annotation",
+            "The claims and workloads that a restore holds back",
+            "guides/restore.md"
+        ),
         new("trireme.dev/load", "Namespace and pod label", "It belongs to a run of `trireme load`", "guides/scale.md"),
     ];
 
     /// <summary>The names of the components' own state, without <c>trireme.dev/</c>.</summary>
     public static IReadOnlyList<string> Internal { get; } =
         """
-            acme-digest acme-server authorities authorities-end backup-target backup-warning capped-replicas
-            certificates-end challenged-by chaos-pod cluster-id container.image-volumes container.resources contest
-            cordoned-for disabled- drain drill-seconds fallback-for fencing fencing-sequence fencing-servers
-            former-certificate gateway-annotations gateway-labels holder-version ingress-class last-drill machine
+            acme-digest acme-server authorities authorities-end backup-bytes backup-failed backup-series
+            backup-stored-bytes backup-target backup-warning capped-replicas certificates-end challenged-by
+            chaos-pod cluster-id container.image-volumes container.resources contest cordoned-for disabled- drain
+            drill-seconds fallback-for fencing fencing-sequence fencing-servers former-certificate
+            gateway-annotations gateway-labels holder-version ingress-class last-drill last-sample machine
             machine-id mounts never no-image own-address preferred-holder prefetch-for probe program
-            rebalance-replaces rebalance-targets recycled-claim replaced-by restored-from revoked-pods self-fencing
-            servers settings simulated step storage storage-agent storage-class storage-report store traffic turn
-            unreachable-peers volume waited-for-predecessor
+            rebalance-replaces rebalance-targets recycled-claim replaced-by restored restored-from revoked-pods samples
+            self-fencing servers settings simulated step storage storage-agent storage-class storage-report store
+            traffic turn unreachable-peers volume waited-for-predecessor
             """.Split([' ', '\n']);
 }

@@ -149,10 +149,38 @@ public sealed class TargetFailureTests : IAsyncDisposable
             request.HttpMethod == "GET" || (request.HttpMethod == "POST" && request.HasEntityBody) ? body : null;
         using var target = Open();
 
-        await Assert.ThrowsAsync<SnapshotException>(() => target.ListAsync(Token).WaitAsync(Eventually.Limit, Token));
-        var upload = target.WriteAsync(Name, (stream, stop) => stream.WriteAsync(new byte[1500], stop).AsTask(), Token);
-        await Assert.ThrowsAsync<SnapshotException>(() => upload.WaitAsync(Eventually.Limit, Token));
+        await AssertFailsAsync(target.ListAsync(Token));
+        await AssertFailsAsync(
+            target.WriteAsync(Name, (stream, stop) => stream.WriteAsync(new byte[1500], stop).AsTask(), Token)
+        );
+
+        async Task AssertFailsAsync(Task call)
+        {
+            await AdvanceUntilAsync(call, TimeSpan.FromMilliseconds(200));
+            await Assert.ThrowsAsync<SnapshotException>(() => call);
+        }
     }
+
+    [Fact]
+    public async Task An_error_inside_status_200_is_retried()
+    {
+        var failures = 2;
+        _service.Override = _ =>
+            failures-- > 0 ? "<Error><Code>InternalError</Code><Message>late</Message></Error>" : null;
+        using var target = Open();
+
+        var list = target.ListAsync(Token);
+        await AdvanceUntilAsync(list, TimeSpan.FromMilliseconds(200));
+
+        Assert.Empty(await list);
+    }
+
+    [Theory]
+    [InlineData("s3://backups/shop", "s3://backups/shop?endpoint=https://s3.test")]
+    [InlineData("s3://backups/shop?region=eu", "s3://backups/shop?region=eu")]
+    [InlineData("s3://other/shop", "s3://other/shop")]
+    public void A_restore_takes_the_options_of_the_same_bucket_from_the_cluster_file(string given, string used) =>
+        Assert.Equal(used, SnapshotTargets.WithOptionsOf(given, "s3://backups/prod?endpoint=https://s3.test"));
 
     [Theory]
     [InlineData("addressing=dns")]
@@ -176,17 +204,20 @@ public sealed class TargetFailureTests : IAsyncDisposable
             partLength: 1000
         );
 
+    private Task AdvanceUntilAsync(Task call, TimeSpan step) =>
+        Eventually.HoldsAsync(
+            () =>
+            {
+                _time.Advance(step);
+                return call.IsCompleted;
+            },
+            "the call ends"
+        );
+
     private async Task AssertTimesOutAsync<T>(Task call)
         where T : Exception
     {
-        await Eventually.HoldsAsync(
-            () =>
-            {
-                _time.Advance(TimeSpan.FromSeconds(5));
-                return call.IsCompleted;
-            },
-            "the call times out"
-        );
+        await AdvanceUntilAsync(call, TimeSpan.FromSeconds(5));
         Assert.Contains(
             "did not respond for 30 s",
             (await Assert.ThrowsAnyAsync<T>(() => call)).Message,

@@ -97,8 +97,9 @@ public sealed class BackupRepositoryTests : IDisposable
         var foreign = await SaveAsync([9], series: OtherSeries);
         await SaveAsync([7]);
         var last = await SaveAsync([3], await SaveAsync([2], await SaveAsync([1])));
+        var expired = (await _repository.ListNamesAsync(Series, Token)).SkipLast(1);
 
-        Assert.Null(await _repository.PruneAsync(last.Name, new(TimeSpan.Zero, 1, TimeSpan.Zero), Token));
+        Assert.Null(await _repository.DeleteAsync(Series, expired, Token, last.Name));
 
         Assert.Equal([foreign.Name, last.Name], (await _repository.ListAsync(null, Token)).Select(b => b.Name));
         Assert.Equal([1, 2, 3], await ReadAsync(last));
@@ -161,7 +162,7 @@ public sealed class BackupRepositoryTests : IDisposable
         var backup = await SaveAsync([1]);
         File.Delete(_directory[$"volumes/{backup.Name}.backup"]);
 
-        Assert.NotNull(await _repository.PruneAsync(backup.Name, new(TimeSpan.Zero, 1, TimeSpan.Zero), Token));
+        Assert.NotNull(await _repository.DeleteAsync(Series, [], Token, backup.Name));
 
         Assert.Equal([1], await ReadAsync(backup));
     }

@@ -19,7 +19,12 @@ public sealed partial class VolumeBackupTests
     {
         var volume = await RestoreReleasedAsync(release, "image", "ReadWriteOnce", layers: 2);
 
-        await _ceph.RunAsync("rbd", "export", BackupSource.HandleOf(volume)!.Value.ImageSpec, _directory["export"]);
+        await _ceph.RunAsync(
+            "rbd",
+            "export",
+            VolumeHandle.Parse(BackupSource.HandleOf(volume))!.Value.ImageSpec,
+            _directory["export"]
+        );
 
         Assert.Equal(
             await File.ReadAllTextAsync(_directory["image.sha256"], Token),

@@ -15,7 +15,7 @@ public sealed partial class VolumeBackupTests
         SeedReplica("data");
         SeedReplica("data-1");
         using var nodes = new NodeClient(_api, _context.Machine, _context.Time);
-        var context = new BackupContext(_context.Machine, _context.Ceph, _context.Time, _context.Logger)
+        var context = new BackupContext(_context.Machine, _context.Storage, _context.Time, _context.Logger)
         {
             Nodes = nodes,
         };
@@ -40,15 +40,21 @@ public sealed partial class VolumeBackupTests
             Assert.DoesNotContain("same instant", backup.Manifest!.Warning, StringComparison.Ordinal)
         );
 
-        async Task<int> TakeDueAsync() =>
-            await scheduler.TakeAsync(
+        async Task<int> TakeDueAsync()
+        {
+            var due = (await scheduler.PlanAsync(s_policy, Token)).Claims.Where(one =>
+                one.Schedule.Due <= context.Time.GetUtcNow()
+            );
+            var results = await scheduler.TakeAsync(
                 _repository,
-                await scheduler.ListDueAsync(s_policy, false, Token),
+                [.. due.Select(one => one.Claimed)],
                 false,
                 s_policy,
                 Token,
                 completesWorkloads: true
             );
+            return results.Count(result => result.Error is not null);
+        }
 
         void SeedReplica(string claim) =>
             _api.Seed(

@@ -41,7 +41,7 @@ public sealed partial class VolumeBackupTests : IAsyncLifetime, IEventRecorder
         {
             Timeout = TimeSpan.FromMinutes(2),
         };
-        _context = new(new(_directory.Path), client, TimeProvider.System, NullLogger.Instance);
+        _context = new(new(_directory.Path), new CephVolumes(client), TimeProvider.System, NullLogger.Instance);
         _repository = Open();
     }
 
@@ -105,7 +105,9 @@ public sealed partial class VolumeBackupTests : IAsyncLifetime, IEventRecorder
         Assert.Equal([2, 3], (await _repository.ListAsync(null, Token)).Select(b => b.Manifest!.Layers.Count));
 
         var claim = _api.Peek<PersistentVolumeClaim>("other", "copy")!;
-        var copy = BackupSource.HandleOf(_api.Peek<PersistentVolume>(null, claim.Spec!.VolumeName!))!.Value;
+        var copy = VolumeHandle
+            .Parse(BackupSource.HandleOf(_api.Peek<PersistentVolume>(null, claim.Spec!.VolumeName!)))!
+            .Value;
         Assert.Equal(await ChecksumAsync(_image), await ChecksumAsync(copy));
         Assert.Empty(await SnapshotsAsync(copy));
     }
@@ -183,7 +185,11 @@ public sealed partial class VolumeBackupTests : IAsyncLifetime, IEventRecorder
         async Task TakeDueAsync(BackupScheduler taker) =>
             await taker.TakeAsync(
                 _repository,
-                await taker.ListDueAsync(s_policy, false, Token),
+                [
+                    .. (await taker.PlanAsync(s_policy, Token))
+                        .Claims.Where(one => one.Schedule.Due <= TimeProvider.System.GetUtcNow())
+                        .Select(one => one.Claimed),
+                ],
                 false,
                 s_policy,
                 Token
@@ -226,7 +232,11 @@ public sealed partial class VolumeBackupTests : IAsyncLifetime, IEventRecorder
     {
         var source = await CreateImageAsync(8192);
         Task? write = null;
-        using var repository = Open(_ => isDuringBackup ? write ??= WriteLateAsync() : Task.CompletedTask);
+        using var repository = Open(name =>
+            isDuringBackup && name.EndsWith(".chunk", StringComparison.Ordinal)
+                ? write ??= WriteLateAsync()
+                : Task.CompletedTask
+        );
         var taker = new BackupTaker(_context, repository);
         var backup = await taker.TakeAsync(source, full: false, Token);
         if (!isDuringBackup)
@@ -291,12 +301,12 @@ public sealed partial class VolumeBackupTests : IAsyncLifetime, IEventRecorder
 
     private BackupRepository Open() => Open(_ => Task.CompletedTask);
 
-    private BackupRepository Open(Func<string, Task> beforeRead)
+    private BackupRepository Open(Func<string, Task> beforeTransfer)
     {
         var place = $"s3://backups/prod?endpoint={Uri.EscapeDataString(_s3.Endpoint.ToString())}";
         var credentials = new S3Credentials(S3StandIn.KeyId, S3StandIn.Secret, null);
         return new(
-            new InterceptedTarget(S3Target.Open(place, credentials, TimeProvider.System), beforeRead),
+            new InterceptedTarget(S3Target.Open(place, credentials, TimeProvider.System), beforeTransfer),
             BackupRepositoryTests.Key('1')
         );
     }
