@@ -155,6 +155,11 @@ internal static class BackupRestoreCommand
             Placement = new(parsed.GetValue(s_class), parsed.GetValue(s_node)),
             Chosen = chosen,
         };
+        options = options with
+        {
+            SavedAt = chosen is null ? saved.Taken : null,
+            Placement = $"{parsed.GetValue(s_class)}/{parsed.GetValue(s_node)}",
+        };
         var plan = await new RestorePlanner(server.Client, volumes, options).PlanAsync(
             claim is null ? RestorePlanner.OfNamespace(objects, space) : objects.Where(one => IsWanted(one.Document)),
             cancellationToken
