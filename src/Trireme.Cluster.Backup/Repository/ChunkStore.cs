@@ -17,6 +17,8 @@ internal sealed class ChunkStore(
 {
     private readonly byte[] _namingKey = key.Derive(Encoding.UTF8.GetBytes(series), "chunk names"u8);
     private readonly Chunker _chunker = new(key.Derive(Encoding.UTF8.GetBytes(series), "chunk boundaries"u8), buffers);
+
+    // Known to be intact, or being stored. The uploads lock it.
     private readonly HashSet<string> _verified = [];
 
     /// <summary>Called before each upload, which it can refuse by throwing.</summary>
@@ -55,11 +57,18 @@ internal sealed class ChunkStore(
         }
     }
 
+    /// <summary>Stores the export of an image.</summary>
     public async Task<BackupLayer> WriteAsync(Stream stream, Action progress, CancellationToken cancellationToken)
     {
-        var written = await WriteChunksAsync(stream, progress, cancellationToken);
+        var written = await WriteChunksAsync(stream, ChunkShape.Image, [], progress, cancellationToken);
         return await WriteIndexAsync(written.ConvertAll(part => part.Chunk), cancellationToken);
     }
+
+    /// <summary>Stores a list that changes little from one backup to the next.</summary>
+    public async Task<List<BackupChunk>> WriteListAsync(Stream stream, CancellationToken cancellationToken) =>
+        (await WriteChunksAsync(stream, ChunkShape.Files, [], () => { }, cancellationToken)).ConvertAll(part =>
+            part.Chunk
+        );
 
     /// <summary>Makes a layer of stored chunks.</summary>
     public async Task<BackupLayer> WriteIndexAsync(List<BackupChunk> chunks, CancellationToken cancellationToken)
@@ -67,7 +76,7 @@ internal sealed class ChunkStore(
         using var index = new MemoryStream(
             JsonSerializer.SerializeToUtf8Bytes(chunks, BackupJson.Default.ListBackupChunk)
         );
-        return new((await WriteChunksAsync(index, () => { }, cancellationToken)).ConvertAll(part => part.Chunk));
+        return new(await WriteListAsync(index, cancellationToken));
     }
 
     /// <exception cref="BackupException">A chunk is missing or damaged.</exception>
@@ -86,21 +95,27 @@ internal sealed class ChunkStore(
 
     /// <summary>Each chunk is valid until the next one is requested.</summary>
     /// <exception cref="BackupException">A chunk is missing or damaged.</exception>
-    public async IAsyncEnumerable<ReadOnlyMemory<byte>> ReadChunksAsync(
+    public IAsyncEnumerable<ReadOnlyMemory<byte>> ReadChunksAsync(
         IEnumerable<BackupChunk> chunks,
+        CancellationToken cancellationToken
+    ) => ReadChunksAsync(chunks.Select(chunk => (chunk, ChunkShape.Longest)), cancellationToken);
+
+    /// <summary>The same with smaller buffers, for chunks whose length is known.</summary>
+    public async IAsyncEnumerable<ReadOnlyMemory<byte>> ReadChunksAsync(
+        IEnumerable<(BackupChunk Chunk, int MaxLength)> chunks,
         [EnumeratorCancellation] CancellationToken cancellationToken
     )
     {
         await using var downloads = new ChunkTransfers<ReadOnlyMemory<byte>>(buffers, cancellationToken);
-        foreach (var chunk in chunks)
+        foreach (var (chunk, maxLength) in chunks)
         {
-            if (downloads.IsFull)
+            while (downloads.IsFull)
             {
                 yield return await downloads.FinishAsync();
             }
 
             Require(chunk);
-            downloads.Start((buffer, stop) => ReadChunkAsync(chunk.Id, buffer, stop));
+            downloads.Start(maxLength, (buffer, stop) => ReadChunkAsync(chunk.Id, buffer, stop));
         }
 
         while (!downloads.IsEmpty)
@@ -141,8 +156,12 @@ internal sealed class ChunkStore(
         await using var downloads = new ChunkTransfers<BackupException?>(buffers, cancellationToken);
         foreach (var id in ids)
         {
-            await (downloads.IsFull ? FinishAsync() : Task.CompletedTask);
-            downloads.Start((buffer, stop) => CheckAsync(id, buffer, stop));
+            while (downloads.IsFull)
+            {
+                await FinishAsync();
+            }
+
+            downloads.Start(ChunkShape.Longest, (buffer, stop) => CheckAsync(id, buffer, stop));
         }
 
         while (!downloads.IsEmpty)
@@ -189,66 +208,80 @@ internal sealed class ChunkStore(
     public void Dispose() => folder.Dispose();
 
     /// <summary>Stores a stream, and returns its chunks with the length of their content.</summary>
+    /// <remarks>For the parameters, see <see cref="Chunker.SplitAsync"/>. </remarks>
     public async Task<List<(BackupChunk Chunk, int Length)>> WriteChunksAsync(
         Stream stream,
+        ChunkShape shape,
+        Queue<long> cuts,
         Action progress,
         CancellationToken cancellationToken
     )
     {
-        var (chunks, begun) = (new List<(string Id, int Length)>(), new HashSet<string>());
-        await using var uploads = new ChunkTransfers<Upload>(buffers, cancellationToken);
-        await foreach (var content in _chunker.SplitAsync(stream, cancellationToken))
+        var finished = new List<Upload>();
+        try
         {
-            var id = Convert.ToHexStringLower(HMACSHA256.HashData(_namingKey, content.Span), 0, 20);
-            if (!_verified.Contains(id) && begun.Add(id))
+            await using var uploads = new ChunkTransfers<Upload>(buffers, cancellationToken);
+            await foreach (var (buffer, length) in _chunker.SplitAsync(stream, shape, cuts, cancellationToken))
             {
-                await (uploads.IsFull ? FinishAsync() : Task.CompletedTask);
-                uploads.Start((buffer, stop) => StoreAsync(id, content, buffer, stop));
+                uploads.Start(length, (scratch, stop) =>
+                    Task.Run(() => StoreAsync(buffer, length, scratch, stop), CancellationToken.None)
+                );
+                while (uploads.IsFull)
+                {
+                    finished.Add(await uploads.FinishAsync());
+                }
+
+                progress();
             }
 
-            chunks.Add((id, content.Length));
-            progress();
+            while (!uploads.IsEmpty)
+            {
+                finished.Add(await uploads.FinishAsync());
+            }
         }
-
-        while (!uploads.IsEmpty)
+        catch
         {
-            await FinishAsync();
+            // It also names the chunks whose upload has failed.
+            _verified.Clear();
+            throw;
         }
 
-        return chunks.ConvertAll(chunk => (new BackupChunk(chunk.Id, stored[chunk.Id]), chunk.Length));
-
-        async Task FinishAsync()
+        // Only now, because the uploads read it.
+        foreach (var upload in finished.Where(upload => upload.WrittenBytes is not null))
         {
-            var (id, written) = await uploads.FinishAsync();
-            stored[id] = written ?? stored[id];
-            UploadedBytes += written ?? 0;
-            _verified.Add(id);
+            stored[upload.Id] = upload.WrittenBytes!.Value;
+            UploadedBytes += upload.WrittenBytes.Value;
         }
+
+        return finished.ConvertAll(upload => (new BackupChunk(upload.Id, stored[upload.Id]), upload.Length));
     }
 
-    private Task<Upload> StoreAsync(
-        string id,
-        ReadOnlyMemory<byte> chunk,
-        MemoryStream buffer,
+    // Hashing is most of the work for a chunk that the target has, so it too runs beside the others.
+    private async Task<Upload> StoreAsync(
+        ChunkBuffer buffer,
+        int length,
+        MemoryStream scratch,
         CancellationToken cancellationToken
     )
     {
-        buffer.Write(chunk.Span);
-        var (content, isListed, scratch) = (ChunkBuffers.ContentOf(buffer), stored.ContainsKey(id), buffers.Take());
-        return Task.Run(UploadAsync, cancellationToken);
-
-        async Task<Upload> UploadAsync()
+        using var owned = buffer;
+        var content = new ArraySegment<byte>(buffer.Bytes, 0, length);
+        var id = Convert.ToHexStringLower(HMACSHA256.HashData(_namingKey, content.AsSpan()), 0, 20);
+        bool isFirst;
+        lock (_verified)
         {
-            long? written = null;
-            if (!isListed || !await IsIntactAsync())
-            {
-                await (BeforeUpload?.Invoke(cancellationToken) ?? Task.CompletedTask);
-                written = await folder.WriteAsync(id, content, scratch, cancellationToken);
-            }
-
-            buffers.Return(scratch);
-            return new(id, written);
+            isFirst = _verified.Add(id);
         }
+
+        long? written = null;
+        if (isFirst && !(stored.ContainsKey(id) && await IsIntactAsync()))
+        {
+            await (BeforeUpload?.Invoke(cancellationToken) ?? Task.CompletedTask);
+            written = await folder.WriteAsync(id, content, scratch, cancellationToken);
+        }
+
+        buffer.Recycle();
+        return new(id, length, written);
 
         async Task<bool> IsIntactAsync()
         {
@@ -327,6 +360,7 @@ internal sealed class ChunkStore(
     }
 
     /// <param name="Id">The chunk.</param>
-    /// <param name="WrittenBytes">Null if the target already had it.</param>
-    private sealed record Upload(string Id, long? WrittenBytes);
+    /// <param name="Length">Of its content.</param>
+    /// <param name="WrittenBytes">Null if the target already had it, or another upload sends it.</param>
+    private sealed record Upload(string Id, int Length, long? WrittenBytes);
 }

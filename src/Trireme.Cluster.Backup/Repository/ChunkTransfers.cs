@@ -1,32 +1,34 @@
 namespace Trireme.Cluster.Backups;
 
-/// <summary>Runs a few transfers at once, which hides the latency of a distant target, and ends them in order.</summary>
+/// <summary>Runs several transfers at once, which hides the latency of a distant target, and ends them in order.</summary>
 internal sealed class ChunkTransfers<T>(ChunkBuffers buffers, CancellationToken cancellationToken) : IAsyncDisposable
 {
-    private const int Limit = 3;
+    private const int Limit = 12;
 
     private readonly CancellationTokenSource _stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-    private readonly Queue<(Task<T> Task, MemoryStream Buffer)> _running = new();
-    private MemoryStream? _finished;
+    private readonly Queue<(Task<T> Task, ChunkBuffer Buffer)> _running = new();
+    private ChunkBuffer? _finished;
 
-    public bool IsFull => _running.Count == Limit;
+    /// <summary>Finish transfers for as long as this holds, before starting one.</summary>
+    public bool IsFull => _running.Count >= Limit || (!IsEmpty && buffers.IsExhausted);
 
     public bool IsEmpty => _running.Count == 0;
 
-    public void Start(Func<MemoryStream, CancellationToken, Task<T>> transfer)
+    /// <param name="maxLength">Of the chunk's content.</param>
+    /// <param name="transfer">Gets a buffer for the chunk.</param>
+    public void Start(int maxLength, Func<MemoryStream, CancellationToken, Task<T>> transfer)
     {
         Release();
-        var buffer = buffers.Take();
-        _running.Enqueue((transfer(buffer, _stop.Token), buffer));
+        var buffer = buffers.Take(maxLength);
+        _running.Enqueue((transfer(buffer.OpenStream(), _stop.Token), buffer));
     }
 
     /// <summary>Awaits the oldest transfer. Its buffer is valid until the next call.</summary>
     public async Task<T> FinishAsync()
     {
         Release();
-        var (task, buffer) = _running.Dequeue();
-        var result = await task;
-        _finished = buffer;
+        var result = await _running.Peek().Task;
+        _finished = _running.Dequeue().Buffer;
         return result;
     }
 
@@ -36,15 +38,17 @@ internal sealed class ChunkTransfers<T>(ChunkBuffers buffers, CancellationToken 
         await _stop.CancelAsync();
         await Task.WhenAll(_running.Select(transfer => (Task)transfer.Task))
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        while (_running.TryDequeue(out var abandoned))
+        {
+            abandoned.Buffer.Dispose();
+        }
+
         _stop.Dispose();
     }
 
     private void Release()
     {
-        if (_finished is not null)
-        {
-            buffers.Return(_finished);
-            _finished = null;
-        }
+        _finished?.Recycle();
+        _finished = null;
     }
 }

@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Collections;
 using System.Runtime.CompilerServices;
 using Trireme.Component.Files;
 
@@ -14,11 +15,17 @@ internal sealed class FileCatalog(ChunkStore chunks)
     private const byte Format = 1;
     private const int StampLength = 16;
 
+    // A large file's data gets chunks of its own. Its header and its neighbours then cost no chunk of data when they change.
+    private const int LargeEntry = 8 << 20;
+    private const int HeaderRoom = 4096;
+
     private readonly List<Piece> _pieces = [];
-    private Dictionary<UInt128, Entry> _entries = [];
+
+    // Ordered by offset.
+    private readonly CatalogEntries _entries = new();
 
     /// <summary>The size of the archive.</summary>
-    public long Bytes => _entries.Values.Sum(entry => entry.Length);
+    public long Bytes => _entries.Sum(entry => entry.Length);
 
     private long End => _pieces.Count == 0 ? 0 : _pieces[^1].End;
 
@@ -47,7 +54,7 @@ internal sealed class FileCatalog(ChunkStore chunks)
         return catalog;
     }
 
-    /// <summary>A backup of files as one tar archive.</summary>
+    /// <summary>A backup of files as one tar archive, which has passed a <see cref="TarCheck"/>.</summary>
     public static async IAsyncEnumerable<ReadOnlyMemory<byte>> ReadArchiveAsync(
         ChunkStore chunks,
         BackupManifest manifest,
@@ -57,21 +64,36 @@ internal sealed class FileCatalog(ChunkStore chunks)
         var blocks = manifest is { Layers: [var whole] }
             ? chunks.ReadAsync(whole, cancellationToken)
             : (await LoadAsync(chunks, manifest, cancellationToken)).ReadEntriesAsync(cancellationToken);
+        var check = new TarCheck();
         await foreach (var block in blocks)
         {
+            try
+            {
+                check.Inspect(block.Span);
+            }
+            catch (UnsafeArchiveException error)
+            {
+                throw new BackupException(error.Message, error);
+            }
+
             yield return block;
         }
     }
 
     /// <summary>What an export need not read.</summary>
-    public HashSet<UInt128> Stamps() => [.. _entries.Keys];
+    public HashSet<UInt128> Stamps()
+    {
+        var stamps = new HashSet<UInt128>(_entries.Count);
+        stamps.UnionWith(_entries.Select(entry => entry.Stamp));
+        return stamps;
+    }
 
     public byte[] StampBytes()
     {
         var bytes = new byte[_entries.Count * StampLength];
-        foreach (var (index, stamp) in _entries.Keys.Index())
+        foreach (var (index, entry) in _entries.Index())
         {
-            BinaryPrimitives.WriteUInt128LittleEndian(bytes.AsSpan(index * StampLength), stamp);
+            BinaryPrimitives.WriteUInt128LittleEndian(bytes.AsSpan(index * StampLength), entry.Stamp);
         }
 
         return bytes;
@@ -80,48 +102,78 @@ internal sealed class FileCatalog(ChunkStore chunks)
     /// <summary>Stores the changed entries of an export, and forgets the entries that it does not list.</summary>
     public async Task UpdateAsync(Stream export, CancellationToken cancellationToken)
     {
-        var (start, listed) = (End, new Dictionary<UInt128, Entry>());
+        var (start, knownCount, indexOf) = (End, _entries.Count, _entries.IndexByStamp());
+        var (unchanged, cuts) = (new BitArray(knownCount), new Queue<long>());
         await using var changed = new FrameReader(export, Add);
-        foreach (var (chunk, length) in await chunks.WriteChunksAsync(changed, () => { }, cancellationToken))
+        try
         {
-            _pieces.Add(new(chunk, End, length));
+            foreach (
+                var (chunk, length) in await chunks.WriteChunksAsync(
+                    changed,
+                    ChunkShape.Files,
+                    cuts,
+                    () => { },
+                    cancellationToken
+                )
+            )
+            {
+                _pieces.Add(new(chunk, End, length));
+            }
+        }
+        catch
+        {
+            _entries.Keep(index => index < knownCount);
+            throw;
         }
 
-        _entries = listed;
+        _entries.Keep(index => index >= knownCount || unchanged[index]);
 
-        void Add(TreeFrame frame, long position) =>
-            listed[frame.Stamp] = frame switch
+        void Add(TreeFrame frame, long position)
+        {
+            if (frame.Length == 0)
             {
-                { Length: > 0 } => new(frame.Kind == FrameKind.LateEntry, start + position, frame.Length),
-                _ when _entries.TryGetValue(frame.Stamp, out var unchanged) => unchanged,
-                _ => throw new BackupException("The export of the volume's files names an unknown file"),
-            };
+                var index = indexOf(frame.Stamp);
+                unchanged[
+                    index >= 0
+                        ? index
+                        : throw new BackupException("The export of the volume's files names an unknown file")
+                ] = true;
+                return;
+            }
+
+            _entries.Add(new(frame.Stamp, frame.Kind == FrameKind.LateEntry, start + position, frame.Length));
+            if (frame.Length >= LargeEntry)
+            {
+                cuts.Enqueue(position + HeaderRoom);
+                cuts.Enqueue(position + frame.Length);
+            }
+        }
     }
 
     /// <summary>Stores the catalog, without the chunks that hold only outdated entries.</summary>
     public async Task<IReadOnlyList<BackupLayer>> SaveAsync(CancellationToken cancellationToken)
     {
-        var entries = _entries.OrderBy(pair => pair.Value.Offset).ToList();
-        var used = Ranges(entries.Select(pair => pair.Value)).Select(range => range.Piece).Distinct().ToList();
-        using var stream = new MemoryStream();
-        Write(stream, used, entries);
+        const int UsualEntryLength = 21;
+        var used = Ranges(_entries).Select(range => range.Piece).Distinct().ToList();
+        using var stream = new MemoryStream(1 + (used.Count * sizeof(int)) + (_entries.Count * UsualEntryLength));
+        Write(stream, used, _entries);
         stream.Position = 0;
         return
         [
             await chunks.WriteIndexAsync(used.ConvertAll(piece => piece.Chunk), cancellationToken),
-            await chunks.WriteAsync(stream, () => { }, cancellationToken),
+            await chunks.WriteIndexAsync(await chunks.WriteListAsync(stream, cancellationToken), cancellationToken),
         ];
     }
 
     // Each entry has its distance from the one before, so that a change leaves the rest of the catalog as it was.
-    private static void Write(Stream stream, List<Piece> pieces, List<KeyValuePair<UInt128, Entry>> entries)
+    private static void Write(Stream stream, List<Piece> pieces, CatalogEntries entries)
     {
         using var writer = new BinaryWriter(stream, System.Text.Encoding.ASCII, leaveOpen: true);
         writer.Write(Format);
         pieces.ForEach(piece => writer.Write(piece.Length));
         var (index, pieceStart, previousEnd) = (0, 0L, 0L);
         Span<byte> stampBytes = stackalloc byte[StampLength];
-        foreach (var (stamp, entry) in entries)
+        foreach (var entry in entries)
         {
             while (pieces[index].End <= entry.Offset)
             {
@@ -129,7 +181,7 @@ internal sealed class FileCatalog(ChunkStore chunks)
             }
 
             var offset = pieceStart + entry.Offset - pieces[index].Start;
-            BinaryPrimitives.WriteUInt128LittleEndian(stampBytes, stamp);
+            BinaryPrimitives.WriteUInt128LittleEndian(stampBytes, entry.Stamp);
             writer.Write(stampBytes);
             writer.Write(entry.IsLate);
             writer.Write7BitEncodedInt64(offset - previousEnd);
@@ -150,17 +202,19 @@ internal sealed class FileCatalog(ChunkStore chunks)
         for (var previousEnd = 0L; stream.Position < stream.Length; )
         {
             var stamp = BinaryPrimitives.ReadUInt128LittleEndian(reader.ReadBytes(StampLength));
-            var entry = _entries[stamp] = new(
+            var entry = new CatalogEntry(
+                stamp,
                 reader.ReadBoolean(),
                 previousEnd + reader.Read7BitEncodedInt64(),
                 reader.Read7BitEncodedInt64()
             );
+            _entries.Add(entry);
             previousEnd = entry.Offset + entry.Length;
         }
     }
 
     /// <summary>The parts of chunks that hold these entries, which are ordered by offset. Adjacent parts are joined.</summary>
-    private List<Range> Ranges(IEnumerable<Entry> entries)
+    private List<Range> Ranges(IEnumerable<CatalogEntry> entries)
     {
         var (ranges, index) = (new List<Range>(), 0);
         foreach (var entry in entries)
@@ -195,10 +249,13 @@ internal sealed class FileCatalog(ChunkStore chunks)
         [EnumeratorCancellation] CancellationToken cancellationToken
     )
     {
-        foreach (var entries in _entries.Values.GroupBy(entry => entry.IsLate).OrderBy(group => group.Key))
+        foreach (var isLate in (bool[])[false, true])
         {
-            var wanted = Ranges(entries.OrderBy(entry => entry.Offset)).GroupBy(range => range.Piece).ToList();
-            var contents = chunks.ReadChunksAsync(wanted.Select(ranges => ranges.Key.Chunk), cancellationToken);
+            var wanted = Ranges(_entries.Where(entry => entry.IsLate == isLate)).GroupBy(range => range.Piece).ToList();
+            var contents = chunks.ReadChunksAsync(
+                wanted.Select(ranges => (ranges.Key.Chunk, ranges.Key.Length)),
+                cancellationToken
+            );
             await foreach (var (content, ranges) in contents.Zip(wanted.ToAsyncEnumerable()))
             {
                 foreach (var range in ranges)
@@ -215,8 +272,6 @@ internal sealed class FileCatalog(ChunkStore chunks)
     {
         public long End => Start + Length;
     }
-
-    private readonly record struct Entry(bool IsLate, long Offset, long Length);
 
     private readonly record struct Range(Piece Piece, int From, int To);
 }

@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.IO.Compression;
 using System.Security.Cryptography;
 using System.Text;
@@ -48,11 +49,7 @@ internal sealed class SealedFolder(
         scratch.Write(header);
         await using (var sealing = new SealingStream(scratch, KeyOf(key, name, header)))
         {
-            await using (var compressing = new BrotliStream(sealing, CompressionLevel.Fastest, leaveOpen: true))
-            {
-                await compressing.WriteAsync(content, CancellationToken.None);
-            }
-
+            await CompressAsync(content, sealing);
             await sealing.FinishAsync(cancellationToken);
         }
 
@@ -78,6 +75,39 @@ internal sealed class SealedFolder(
     public string PathOf(string name) => $"{_files.Place.TrimEnd('/')}/{name}{extension}";
 
     public void Dispose() => _files.Dispose();
+
+    // This quality passes quickly over data that does not compress. It looks back only 256 KiB, and the default window
+    // would make each reader allocate 4 MiB.
+    private static async Task CompressAsync(ReadOnlyMemory<byte> content, Stream output)
+    {
+        using var block = MemoryPool<byte>.Shared.Rent(256 << 10);
+        var encoder = new BrotliEncoder(quality: 1, window: 19);
+        try
+        {
+            OperationStatus status;
+            do
+            {
+                status = encoder.Compress(
+                    content.Span,
+                    block.Memory.Span,
+                    out var read,
+                    out var written,
+                    isFinalBlock: true
+                );
+                content = content[read..];
+                await output.WriteAsync(block.Memory[..written]);
+            } while (status == OperationStatus.DestinationTooSmall);
+
+            if (status != OperationStatus.Done)
+            {
+                throw new InvalidOperationException($"Brotli ended with {status}");
+            }
+        }
+        finally
+        {
+            encoder.Dispose();
+        }
+    }
 
     private Task<T> RetryAsync<T>(Func<Task<T>> read, CancellationToken cancellationToken) =>
         retry is null ? read() : retry.RunAsync(read, cancellationToken);

@@ -64,7 +64,7 @@ internal sealed class NodeEndpoint(Node node, Uri url, HttpClient http, StallGua
 
     public async Task<string> AskAsync(string path, CancellationToken cancellationToken)
     {
-        await using var body = await OpenAsync(path, [], cancellationToken);
+        await using var body = await OpenAnswerAsync(path, cancellationToken);
         using var reader = new StreamReader(body, leaveOpen: true);
         return (await reader.ReadToEndAsync(cancellationToken)).Trim();
     }
@@ -75,9 +75,19 @@ internal sealed class NodeEndpoint(Node node, Uri url, HttpClient http, StallGua
             ? (path, state == "present")
             : throw new BackupException($"The node {Name} gave an invalid answer");
 
-    /// <summary>Returns when the response begins.</summary>
-    public Task<Stream> OpenAsync(string path, byte[] body, CancellationToken cancellationToken) =>
-        SendAsync(path, _ => new ByteArrayContent(body), cancellationToken);
+    /// <summary>For an answer in text, whose length is bounded. Returns when it begins.</summary>
+    public async Task<Stream> OpenAnswerAsync(string path, CancellationToken cancellationToken) =>
+        new BoundedAnswer(
+            new GuardedStream(await SendAsync(path, _ => new ByteArrayContent([]), cancellationToken), guard),
+            Name
+        );
+
+    /// <summary>Returns when the response begins. Read it with a <see cref="FrameReader"/>, which bounds it.</summary>
+    public async Task<Stream> OpenAsync(string path, byte[] body, CancellationToken cancellationToken) =>
+        new GuardedStream(
+            new ExportBody(await SendAsync(path, _ => new ByteArrayContent(body), cancellationToken)),
+            guard
+        );
 
     /// <summary>If the blocks fail, the request breaks, so the node never takes a part for the whole.</summary>
     public async Task UploadAsync(string path, BlockSource blocks, CancellationToken cancellationToken)
@@ -98,7 +108,7 @@ internal sealed class NodeEndpoint(Node node, Uri url, HttpClient http, StallGua
         Func<Action, HttpContent> content,
         CancellationToken cancellationToken
     ) =>
-        guard.RunAsync<Stream>(
+        guard.RunAsync(
             async (progress, stop) =>
             {
                 using var request = new HttpRequestMessage(HttpMethod.Post, new Uri(url, path))
@@ -110,7 +120,7 @@ internal sealed class NodeEndpoint(Node node, Uri url, HttpClient http, StallGua
                 {
                     var response = await http.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, stop);
                     return response.IsSuccessStatusCode
-                        ? new GuardedStream(await response.Content.ReadAsStreamAsync(stop), guard)
+                        ? await response.Content.ReadAsStreamAsync(stop)
                         : throw await RefusalAsync(response, stop);
                 }
                 catch (Exception error)
@@ -131,7 +141,7 @@ internal sealed class NodeEndpoint(Node node, Uri url, HttpClient http, StallGua
     {
         using (response)
         {
-            await response.Content.LoadIntoBufferAsync(64 << 10, cancellationToken);
+            await response.Content.LoadIntoBufferAsync(BoundedAnswer.MaxBytes, cancellationToken);
             var text = $"Node {Name}: {(await response.Content.ReadAsStringAsync(cancellationToken)).Trim()}";
             return response.StatusCode switch
             {

@@ -219,7 +219,7 @@ internal sealed class VolumeWriters(IApiClient client, BackupContext context, IR
         var node = await context.Nodes.FindAsync(pods.Key, cancellationToken);
         var hold = new Hold(
             node,
-            new(await node.OpenAsync($"hooks?{QueryOf(pods)}&{_session}", [], cancellationToken))
+            new(await node.OpenAnswerAsync($"hooks?{QueryOf(pods)}&{_session}", cancellationToken))
         );
         holds.Add(hold);
         await ReadProblemsAsync(hold, cancellationToken);

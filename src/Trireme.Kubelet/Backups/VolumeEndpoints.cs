@@ -1,6 +1,5 @@
 using System.Buffers.Binary;
 using Microsoft.AspNetCore.Http;
-using Microsoft.AspNetCore.Http.Features;
 using Trireme.Component.Files;
 using Trireme.Component.Http;
 using Trireme.Kubelet.Volumes;
@@ -31,8 +30,7 @@ internal sealed class VolumeEndpoints(VolumeCopies volumes)
         var (query, stop) = (http.Request.Query, http.RequestAborted);
         var path = volumes.PathOf(name, http.Pods().FirstOrDefault());
         var known = await ReadStampsAsync(http);
-        http.Features.GetRequiredFeature<IHttpBodyControlFeature>().AllowSynchronousIO = true;
-        var response = new TreeOutput(bytes => http.Response.Body.Write(bytes.Span), stop);
+        var response = new TreeOutput(bytes => Send(http, bytes.Span), stop);
         if (!query["spool"].IsSet())
         {
             await BlockingCall.RunAsync(() => volumes.Export(path, known, query["skipBusy"].IsSet(), response));
@@ -78,6 +76,15 @@ internal sealed class VolumeEndpoints(VolumeCopies volumes)
             await http.Request.Body.CopyToAsync(Stream.Null, http.RequestAborted);
             throw;
         }
+    }
+
+    // As one buffer. Through the response's stream, Kestrel would make a TLS record of every 4 KiB.
+    private static void Send(HttpContext http, ReadOnlySpan<byte> bytes)
+    {
+        var writer = http.Response.BodyWriter;
+        bytes.CopyTo(writer.GetSpan(bytes.Length));
+        writer.Advance(bytes.Length);
+        writer.FlushAsync(http.RequestAborted).AsTask().GetAwaiter().GetResult();
     }
 
     private static async Task<HashSet<UInt128>> ReadStampsAsync(HttpContext http)

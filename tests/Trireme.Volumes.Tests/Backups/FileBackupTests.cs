@@ -4,6 +4,7 @@ using Trireme.Cluster.Snapshots;
 using Trireme.Component.Files;
 using Trireme.Primitives.Processes;
 using Trireme.TestKit;
+using Trireme.Tests.Released;
 
 namespace Trireme.Volumes.Tests.Backups;
 
@@ -79,6 +80,52 @@ public sealed class FileBackupTests : IDisposable
     }
 
     [Fact]
+    public async Task A_large_file_that_gets_a_new_name_and_neighbours_is_not_stored_again()
+    {
+        await RunAsync("volume", "echo a > a; head -c 12000000 /dev/urandom > large; echo z > z");
+        await BackUpAsync();
+
+        await RunAsync("volume", "mv large moved; echo more | tee -a a z");
+        await BackUpAsync();
+
+        Assert.InRange(_last!.UploadedBytes, 1, 20_000);
+        await AssertRestoresAsync();
+    }
+
+    // More than a page of the catalog, and more than a batch of directories.
+    [Fact]
+    public async Task Thousands_of_directories_return_after_some_have_changed()
+    {
+        await RunAsync("volume", "mkdir $(seq 3000); touch $(seq -f %g/f 3000); ln 1/f 999/hard; ln -s /etc 5/soft");
+        await BackUpAsync();
+
+        await RunAsync("volume", "rm -r 2*; echo changed > 1/f; chmod 700 30; mkdir 4/new");
+        await BackUpAsync();
+
+        await AssertRestoresAsync();
+    }
+
+    [Theory]
+    [InlineData("0.3.0")]
+    [InlineData("0.4.0")]
+    public async Task The_files_of_a_released_backup_pass_the_check_of_archives(string release)
+    {
+        var released = Directory.CreateDirectory(_directory["released"]).FullName;
+        ReleasedArchive.Unpack(release, "volumes", released);
+        Assert.True(RecoveryKey.TryParse(await File.ReadAllTextAsync($"{released}/recovery-key", Token), out var key));
+        using var repository = new BackupRepository(new DirectoryTarget($"{released}/target", _time), key);
+        var backup = (await repository.ListAsync(null, Token)).Last(one => one.Manifest!.Source.Claim == "files");
+        using var chunks = await repository.OpenChunksAsync(backup.Name.Series, Token);
+
+        await ExtractAsync(chunks, backup.RequireManifest());
+
+        Assert.Equal(
+            await File.ReadAllTextAsync($"{released}/files.txt", Token),
+            await RunAsync("restored", "stat -c '%n %A %u:%g %h' *; sha256sum *")
+        );
+    }
+
+    [Fact]
     public async Task A_file_that_changes_within_the_same_tick_is_read_again()
     {
         await RunAsync("volume", "head -c 100000 /dev/urandom > busy");
@@ -141,26 +188,32 @@ public sealed class FileBackupTests : IDisposable
         using var export = Export(catalog.Stamps());
         var sent = export.Length;
         await catalog.UpdateAsync(export, Token);
-        _last = new(new("shop", "data", "pv", "local/pv", 1), "", "", default, 0, await catalog.SaveAsync(Token));
+        var layers = await catalog.SaveAsync(Token);
+        _last = new(new("shop", "data", "pv", "local/pv", 1), "", "", default, chunks.UploadedBytes, layers);
         await chunks.DeleteAllExceptAsync(_last.Layers, Token);
         return sent;
     }
 
     private async Task AssertRestoresAsync()
     {
-        await RunAsync("", "rm -rf restored; mkdir restored");
         using var chunks = await _repository.OpenChunksAsync(Series, Token);
+        await ExtractAsync(chunks, _last!);
+        Assert.Equal(await RunAsync("volume", Describe), await RunAsync("restored", Describe));
+    }
+
+    private async Task ExtractAsync(ChunkStore chunks, BackupManifest manifest)
+    {
+        await RunAsync("", "rm -rf restored; mkdir restored");
         var tar = new ChildProcess(
             TarExtraction.Program,
             TarExtraction.Arguments(_directory["restored"]),
             TimeSpan.FromMinutes(2)
         )
         {
-            InputBlocks = stop => FileCatalog.ReadArchiveAsync(chunks, _last!, stop),
+            InputBlocks = stop => FileCatalog.ReadArchiveAsync(chunks, manifest, stop),
             Environment = { ["LC_ALL"] = "C" },
         };
         Assert.Null((await tar.RunAsync(Token)).Error);
-        Assert.Equal(await RunAsync("volume", Describe), await RunAsync("restored", Describe));
     }
 
     private async Task<string> RunAsync(string folder, string script)
