@@ -114,7 +114,7 @@ public sealed partial record MachineConfig
             { Syntax = SettingSyntax.AbsolutePath, Restarts = ["apiserver"] },
         new("snapshotInterval", Scope.Cluster, "Interval between backups of etcd and volumes; 0 disables them",
             c => c.IsServer ? c.SnapshotInterval : null, (c, v) => c with { SnapshotInterval = v }) { Syntax = SettingSyntax.Duration },
-        new("snapshotKeep", Scope.Cluster, "Number of backups to keep. With the default, a snapshotTarget also keeps older ones by age",
+        new("snapshotKeep", Scope.Cluster, "Number of backups to keep. From 28 on, a snapshotTarget also keeps older ones by age",
             c => c.IsServer ? c.SnapshotKeep : null, (c, v) => c with { SnapshotKeep = v }) { Syntax = SettingSyntax.Number(1) },
         new("snapshotKeepFor", Scope.Cluster, "Maximum age of a backup, such as 720h or 30d; 0 for no limit",
             c => c.IsServer ? c.SnapshotKeepFor : null, (c, v) => c with { SnapshotKeepFor = v }) { Syntax = SettingSyntax.Duration },

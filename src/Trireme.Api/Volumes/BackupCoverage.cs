@@ -1,5 +1,7 @@
 using System.Globalization;
+using Trireme.Api.Documents;
 using Trireme.Api.Models.Core.V1;
+using Trireme.Primitives;
 
 namespace Trireme.Api.Volumes;
 
@@ -56,6 +58,14 @@ public static class BackupAnnotations
 
     public static string? TextOf(PersistentVolume volume, string annotation) =>
         volume.Metadata.Annotations?.GetValueOrDefault(annotation);
+
+    /// <summary>A claim's own interval; null if it has none, or an invalid one.</summary>
+    public static TimeSpan? IntervalOf(PersistentVolumeClaim claim) =>
+        claim.Metadata.Annotations?.GetValueOrDefault(Interval) is { } text
+        && GoDuration.TryParse(FileFields.DaysToHours(text.Trim()), out var interval)
+        && (interval == TimeSpan.Zero || interval >= TimeSpan.FromMinutes(1))
+            ? interval
+            : null;
 
     public static long NumberOf(PersistentVolume volume, string annotation) =>
         long.TryParse(TextOf(volume, annotation), NumberStyles.None, CultureInfo.InvariantCulture, out var number)
@@ -132,8 +142,8 @@ public sealed record BackupCoverage(
 
     /// <summary>False for an ephemeral claim, and for one whose backups are turned off.</summary>
     public static bool IsWanted(PersistentVolumeClaim claim) =>
-        claim.Metadata.Annotations?.GetValueOrDefault(BackupAnnotations.Interval) is { } interval
-            ? interval.Trim() is not ("0" or "0s")
+        BackupAnnotations.IntervalOf(claim) is { } interval
+            ? interval > TimeSpan.Zero
             : claim.Metadata.OwnerReferences?.Exists(owner => owner is { Kind: "Pod", Controller: true }) != true;
 
     /// <param name="space">The namespace.</param>

@@ -6,6 +6,9 @@ namespace Trireme.Cluster.Backups;
 /// <param name="Volumes">Every bound claim, and every other place on the nodes where pods keep data.</param>
 public sealed record BackupSet(string Site, long SnapshotBytes, IReadOnlyList<SetVolume> Volumes)
 {
+    /// <summary>The start of the round that it was written for, if that was slow and has two.</summary>
+    public DateTimeOffset? Round { get; init; }
+
     /// <summary>Why the snapshot is not proven, although it was tried.</summary>
     public string? SnapshotProblem { get; init; }
 

@@ -72,10 +72,18 @@ internal sealed class DamageRecords(BackupRepository repository)
     }
 
     /// <summary>Records a finding, and then works out which copies of its series it affects.</summary>
-    public async Task AddAsync(BackupException finding, CancellationToken cancellationToken)
+    /// <param name="finding">The damage.</param>
+    /// <param name="cancellationToken">Stops reading.</param>
+    /// <param name="needsRepair">False for an old copy's index, which says nothing about the data of the last one.</param>
+    public async Task AddAsync(BackupException finding, CancellationToken cancellationToken, bool needsRepair = true)
     {
         var known = await FindAsync(finding.Series!, cancellationToken) ?? Damage.None;
-        var damage = new Damage(finding.Message, null, [.. known.Chunks.Union(finding.Chunks)], NeedsRepair: true);
+        var damage = new Damage(
+            finding.Message,
+            null,
+            [.. known.Chunks.Union(finding.Chunks)],
+            needsRepair || known.NeedsRepair
+        );
         await WriteAsync(finding.Series!, damage, cancellationToken);
         await SurveyAsync(finding.Series!, damage, cancellationToken);
     }

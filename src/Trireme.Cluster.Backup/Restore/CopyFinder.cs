@@ -38,33 +38,48 @@ public sealed class CopyFinder(
     {
         var choice = await ChooseAsync(volume, cancellationToken);
         FoundCopy? rejected = null;
-        foreach (var name in choice.Newer.Append(choice.Own).OfType<BackupName>())
+
+        // For the latest backup, older data is better than none.
+        var older =
+            isLatest && choice.Own is { } own
+                ? catalog.Copies[own.Series].Where(copy => copy.Taken < own.Taken).Reverse()
+                : [];
+        foreach (var name in choice.Newer.Append(choice.Own).OfType<BackupName>().Concat(older))
         {
             var found = await ReadAsync(name, cancellationToken);
-            var isWhole =
-                found.Backup?.Manifest?.Peers?.All(peer =>
-                    BackupName.Parse(peer) is { } other && catalog.DamageOf(other) is null
-                ) != false;
-            if (found.Backup is not null && (isWhole || name == choice.Own))
+            var peers = (found.Backup?.Manifest?.Peers ?? []).Select(BackupName.Parse).OfType<BackupName>().ToList();
+            var lacksPeer = peers.Exists(peer =>
+                catalog.Copies.Contains(peer.Series) && catalog.DamageOf(peer) is not null
+            );
+            if (found.Backup is null || (lacksPeer && choice.Newer.Contains(name)))
             {
-                string?[] notes =
-                [
-                    rejected is null ? null : $"A newer copy cannot be used: {rejected.Note}",
-                    name == choice.Own ? choice.Note : null,
-                    found.Note,
-                ];
-                return found with
-                {
-                    Note = notes.Any(note => note is not null) ? string.Join(". ", notes.OfType<string>()) : null,
-                };
+                rejected ??= found.Backup is null
+                    ? found
+                    : new(null, "a volume that was taken with it has no usable copy of that time");
+                continue;
             }
 
-            rejected ??= found.Backup is null
-                ? found
-                : new(null, "a volume that was taken with it has no usable copy of that time");
+            string?[] notes =
+            [
+                rejected is null ? null : $"A newer copy cannot be used: {rejected.Note}",
+                name == choice.Own ? choice.Note : null,
+                name.Taken < choice.Own?.Taken && peers.Count > 0
+                    ? "Its workload's other volumes get NEWER data: name an earlier backup to restore one instant"
+                    : null,
+                found.Note,
+            ];
+            return found with
+            {
+                Note = notes.Any(note => note is not null) ? string.Join(". ", notes.OfType<string>()) : null,
+            };
         }
 
-        return rejected ?? new(null, choice.Note ?? "it has no backup");
+        return rejected is null
+            ? new(null, choice.Note ?? "it has no backup")
+            : rejected with
+            {
+                Note = $"{rejected.Note}. An earlier backup may have it",
+            };
     }
 
     /// <summary>The backup's own copy, and for the latest backup the newer ones, whatever is known against them.</summary>

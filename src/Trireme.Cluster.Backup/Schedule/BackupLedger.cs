@@ -1,7 +1,6 @@
 using Trireme.Api.Volumes;
 using Trireme.Client;
 using Trireme.Cluster.Snapshots;
-using Trireme.Component.Mounts;
 
 namespace Trireme.Cluster.Backups;
 
@@ -52,9 +51,7 @@ public sealed class BackupLedger(
     /// <exception cref="SnapshotException">It is not.</exception>
     public async Task CheckTargetAsync(CancellationToken cancellationToken, bool mayBeNew = false)
     {
-        var guard = new StallGuard(Target, StallGuard.DefaultTimeout, context.Time);
-        var isOnOwnDisk =
-            !SnapshotTargets.IsRemote(Target) && await guard.CallAsync(InspectDirectory, cancellationToken);
+        var isOnOwnDisk = await TargetIdentity.InspectAsync(context.Machine, Target, context.Time, cancellationToken);
         var record = await BackupRecord.ReadAsync(client, Target, cancellationToken);
         var last = record?.Identity is null
             ? (await SnapshotRecord.ReadAsync(client, cancellationToken))?.AtTarget
@@ -96,6 +93,9 @@ public sealed class BackupLedger(
         // In this order, a copy that a volume names is in the listing.
         var claims = await _claims.ListAsync(cancellationToken);
         var catalog = await BackupCatalog.ReadAsync(repository, cancellationToken);
+
+        // The listing of a bare mount point would make every copy look missing.
+        await CheckTargetAsync(cancellationToken);
         foreach (var claimed in claims)
         {
             if (
@@ -168,25 +168,5 @@ public sealed class BackupLedger(
                 }
             ).WriteAsync(client, cancellationToken);
         }
-    }
-
-    /// <returns>Whether it is on this server's own disk.</returns>
-    private bool InspectDirectory()
-    {
-        var existing = Target;
-        while (!Directory.Exists(existing) && Path.GetDirectoryName(existing) is { } parent)
-        {
-            existing = parent;
-        }
-
-        var path = Path.Join(MountPoints.RealPath(existing), Path.GetRelativePath(existing, Target));
-        var fstab = File.Exists("/etc/fstab") ? File.ReadAllLines("/etc/fstab") : [];
-        return
-            TargetIdentity.FindMissingMount(path, fstab, mount =>
-                !Directory.Exists(mount) || MountPoints.IsMountPoint(MountPoints.RealPath(mount))
-            )
-                is { } missing
-            ? throw new SnapshotException($"{Target} is on {missing}, which is in /etc/fstab but is not mounted")
-            : SnapshotTargets.IsOnOwnDisk(context.Machine, existing);
     }
 }

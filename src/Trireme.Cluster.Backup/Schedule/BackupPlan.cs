@@ -63,6 +63,9 @@ public sealed class BackupPlan
 
     public bool HasPendingVolumes => Claims.Exists(one => one.Schedule.IsPending);
 
+    /// <summary>Whether a set that is written now is one of the two that a slow round gets.</summary>
+    public bool IsSlowRound => HasPendingVolumes || (HasSet && _record!.HadPendingVolumes);
+
     /// <summary>Whether the round needs a snapshot and its set now.</summary>
     public bool IsSetDue
     {

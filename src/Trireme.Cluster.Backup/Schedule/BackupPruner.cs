@@ -1,6 +1,8 @@
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Volumes;
 using Trireme.Client;
+using Trireme.Cluster.Snapshots;
+using Trireme.Primitives;
 
 namespace Trireme.Cluster.Backups;
 
@@ -25,6 +27,9 @@ public sealed class BackupPruner(
     /// <summary>Also deletes every copy of a deleted volume that no kept backup names, whatever its age.</summary>
     public bool DropsDeletedVolumes { get; init; }
 
+    /// <summary>Whether some space could not be freed. <c>trireme status</c> then says why.</summary>
+    public bool HasObstacles { get; private set; }
+
     private string Verb => IsDryRun ? "Would remove" : "Removed";
 
     /// <summary>Deletes expired sets with their snapshots.</summary>
@@ -38,7 +43,6 @@ public sealed class BackupPruner(
 
     /// <summary>Deletes all that has expired at the cluster's target.</summary>
     /// <returns>False if nothing was deleted, because a restore or drill is running.</returns>
-    /// <exception cref="BackupException">Some data cannot be freed.</exception>
     public async Task<bool> TryPruneAllAsync(CancellationToken cancellationToken)
     {
         if (await IsBeingReadAsync(cancellationToken))
@@ -52,10 +56,15 @@ public sealed class BackupPruner(
         if (!IsDryRun)
         {
             await _ledger.ReconcileAsync(cancellationToken);
-            await _ledger.UpdateAsync(record => record with { Pruned = started }, cancellationToken);
+            await _ledger.UpdateAsync(
+                record => record with { Pruned = started, PruneProblem = obstacles.FirstOrDefault() },
+                cancellationToken
+            );
         }
 
-        return obstacles is [var first, ..] ? throw new BackupException(first) : true;
+        obstacles.ForEach(context.Warn);
+        HasObstacles = obstacles.Count > 0;
+        return true;
     }
 
     /// <summary>Deletes one backup. The copies that only it names go with the next pruning.</summary>
@@ -135,12 +144,17 @@ public sealed class BackupPruner(
                 continue;
             }
 
-            if (
-                (volume is not null || await IsOfDeletedVolumeAsync(series.Last(), volumes, cancellationToken))
-                && await DeleteAsync(series, expired, cancellationToken) is { } obstacle
-            )
+            try
             {
-                obstacles.Add(obstacle);
+                var isOurs =
+                    volume is not null || await IsOfDeletedVolumeAsync(series.Last(), volumes, cancellationToken);
+                obstacles.AddRange(
+                    isOurs && await DeleteAsync(series, expired, cancellationToken) is { } obstacle ? [obstacle] : []
+                );
+            }
+            catch (Exception error) when (ExpectedFailure.Is(error) && !TargetRetry.IsOutage(error))
+            {
+                obstacles.Add(error.Message);
             }
         }
 
@@ -161,7 +175,7 @@ public sealed class BackupPruner(
                 ? repository.Sets.DeleteAsync(backup.Name, cancellationToken)
                 : Task.CompletedTask
         );
-        await repository.Target.DeleteAsync(backup.Name + Snapshots.SnapshotName.Ending, cancellationToken);
+        await repository.Target.DeleteAsync(backup.Name + SnapshotName.Ending, cancellationToken);
         if (catalog.DamageOfSnapshot(backup.Name) is not null)
         {
             await repository.Damage.WriteAsync(backup.Name, Damage.None, cancellationToken);
@@ -185,7 +199,13 @@ public sealed class BackupPruner(
     {
         var (all, now) = (await catalog.ListAsync(cancellationToken), context.Time.GetUtcNow());
         var own = all.FindAll(_ledger.IsOwn);
-        var kept = BackupHistory.Kept(policy.Retention, own.Select(backup => backup.Taken), now);
+
+        // A slow round's first set only stands in for its last, and must not use up the count.
+        var final = own.Where(backup =>
+            backup.Set?.Round is not { } round
+            || !own.Exists(other => other.Set?.Round == round && other.Taken > backup.Taken)
+        );
+        var kept = BackupHistory.Kept(policy.Retention, final.Select(backup => backup.Taken), now);
 
         // A backup that is incomplete or damaged must not take the place of a good one.
         var ofGood = policy.Retention.KeepsHistory ? policy.Retention : policy.Retention with { Keep = 1 };
@@ -202,7 +222,7 @@ public sealed class BackupPruner(
         foreach (var backup in expired)
         {
             await (IsDryRun ? Task.CompletedTask : DeleteSetAsync(catalog, backup, cancellationToken));
-            context.Report($"{Verb} {backup.Name}{Snapshots.SnapshotName.Ending}");
+            context.Report($"{Verb} {backup.Name}{SnapshotName.Ending}");
         }
 
         return [.. all.Except(expired)];
@@ -218,7 +238,17 @@ public sealed class BackupPruner(
     {
         var (copies, now) = (series.ToList(), context.Time.GetUtcNow());
         var kept = BackupHistory.Kept(policy.Retention, copies.Select(copy => copy.Taken), now);
-        kept.UnionWith(copies.Where(copy => catalog.DamageOf(copy) is null).TakeLast(1).Select(copy => copy.Taken));
+        if (copies.FindLast(copy => catalog.DamageOf(copy) is null) is { } newestGood)
+        {
+            // While an unreadable copy stays, no chunk of its volume is freed.
+            kept.ExceptWith(
+                copies
+                    .Where(copy => copy.Taken < newestGood.Taken && catalog.DamageOf(copy) is not null)
+                    .Select(copy => copy.Taken)
+            );
+            kept.Add(newestGood.Taken);
+        }
+
         kept.UnionWith(StandIns(copies, backups).Select(pair => pair.Copy.Taken));
         var recorded = volume is null ? null : BackupAnnotations.TimeOf(volume, BackupAnnotations.Last);
         return copies.FindAll(copy => !kept.Contains(copy.Taken) && !named.Contains(copy) && copy.Taken != recorded);
@@ -304,7 +334,7 @@ public sealed class BackupPruner(
             var error = await repository.DeleteAsync(name, expired, stop, series.Except(expired).LastOrDefault());
             if (error is { IsDamage: true })
             {
-                await repository.Damage.AddAsync(error, stop);
+                await repository.Damage.AddAsync(error, stop, needsRepair: false);
             }
             else if (await repository.Damage.FindAsync(name, stop) is { } known)
             {

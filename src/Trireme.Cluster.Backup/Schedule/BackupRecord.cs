@@ -34,6 +34,9 @@ public sealed record BackupRecord(string Target, string Site)
 
     public DateTimeOffset? Pruned { get; init; }
 
+    /// <summary>Why that pruning could not free all space.</summary>
+    public string? PruneProblem { get; init; }
+
     public BackupSummary? Summary { get; init; }
 
     /// <summary>Bytes by the day in UTC.</summary>
@@ -113,6 +116,7 @@ public sealed record BackupRecord(string Target, string Site)
                 ? $"{count.ToString(CultureInfo.InvariantCulture)} of the backups cannot be restored, because of damage: see 'trireme backup list'"
                 : null,
             Summary?.LockWarning,
+            PruneProblem is null ? null : $"expired backups are not all deleted: {PruneProblem}",
         ];
         return all.OfType<string>();
     }

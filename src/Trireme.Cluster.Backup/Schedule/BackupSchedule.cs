@@ -1,6 +1,4 @@
-using Trireme.Api.Documents;
 using Trireme.Api.Volumes;
-using Trireme.Primitives;
 
 namespace Trireme.Cluster.Backups;
 
@@ -11,7 +9,7 @@ internal sealed record BackupSchedule(DateTimeOffset? Due, string? Problem = nul
 {
     public const string IntervalAnnotation = BackupAnnotations.Interval;
 
-    private static readonly TimeSpan s_minInterval = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan s_clockTolerance = TimeSpan.FromMinutes(1);
     private static readonly TimeSpan s_firstDelay = TimeSpan.FromHours(1);
     private static readonly TimeSpan s_retryDelay = TimeSpan.FromMinutes(5);
     private static readonly TimeSpan s_minGrace = TimeSpan.FromMinutes(15);
@@ -21,6 +19,8 @@ internal sealed record BackupSchedule(DateTimeOffset? Due, string? Problem = nul
 
     /// <summary>Whether the current round has yet to back it up, or to fail at that.</summary>
     public bool IsPending { get; private init; }
+
+    public bool IsOverdue { get; private init; }
 
     /// <summary>Until when it is left alone after a failure.</summary>
     public DateTimeOffset? RetryAt { get; private init; }
@@ -45,13 +45,11 @@ internal sealed record BackupSchedule(DateTimeOffset? Due, string? Problem = nul
         var isExpected = hasTarget || recorded is not null;
         var interval = isExpected && !isEphemeral ? defaultInterval : TimeSpan.Zero;
         string? problem = null;
-        if (claimed.Claim.Metadata.Annotations?.GetValueOrDefault(IntervalAnnotation) is { } text)
+        if (claimed.Claim.Metadata.Annotations?.ContainsKey(IntervalAnnotation) == true)
         {
-            var isValid =
-                GoDuration.TryParse(FileFields.DaysToHours(text.Trim()), out var own)
-                && (own == TimeSpan.Zero || own >= s_minInterval);
-            interval = isValid ? own : interval;
-            problem = isValid ? null : $"{IntervalAnnotation} is ignored: use 0, or a duration of at least 1m";
+            var own = BackupAnnotations.IntervalOf(claimed.Claim);
+            interval = own ?? interval;
+            problem = own is null ? $"{IntervalAnnotation} is ignored: use 0, or a duration of at least 1m" : null;
         }
 
         if (interval == TimeSpan.Zero)
@@ -66,10 +64,11 @@ internal sealed record BackupSchedule(DateTimeOffset? Due, string? Problem = nul
 
         // A time in the future comes from a clock that was wrong.
         var last = BackupAnnotations.LastAt(claimed.Volume, target) ?? DateTimeOffset.MaxValue;
-        var hasBackup = last < now + s_minInterval;
+        var hasBackup = last < now + s_clockTolerance;
         var firstDue = (metadata.CreationTimestamp ?? now) + (interval < s_firstDelay ? interval : s_firstDelay);
         var due = hasBackup ? last + interval : firstDue;
-        if (now - due > interval && now - due > s_minGrace)
+        var isOverdue = now - due > interval && now - due > s_minGrace;
+        if (isOverdue)
         {
             problem = hasBackup
                 ? $"The backup is overdue: the last one is from {recorded}"
@@ -84,6 +83,7 @@ internal sealed record BackupSchedule(DateTimeOffset? Due, string? Problem = nul
             && !(hasBackup && last >= roundStarted);
         return new(isInRound && roundStarted < due ? roundStarted : due, problem)
         {
+            IsOverdue = isOverdue,
             IsPending = isInRound && !(failed >= roundStarted),
             RetryAt = failed <= now ? failed + s_retryDelay : null,
             FollowsCluster = interval == defaultInterval,

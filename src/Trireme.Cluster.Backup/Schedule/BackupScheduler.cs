@@ -54,7 +54,7 @@ public sealed class BackupScheduler(IApiClient client, BackupContext context, IE
 
     /// <summary>Backs up the claims that are due, and those that become due while one of them is still running.</summary>
     /// <param name="repository">The cluster's target.</param>
-    /// <param name="policy">Reads the settings. After a change, nothing more is begun.</param>
+    /// <param name="policy">Reads the settings. Another target cancels the running backups.</param>
     /// <param name="cancellationToken">Stops after the backups that are committed.</param>
     public async Task<List<CopyResult>> TakeDueAsync(
         BackupRepository repository,
@@ -63,6 +63,7 @@ public sealed class BackupScheduler(IApiClient client, BackupContext context, IE
     )
     {
         var (settings, batches) = (policy(), new List<Task<List<CopyResult>>>());
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         do
         {
             try
@@ -78,7 +79,7 @@ public sealed class BackupScheduler(IApiClient client, BackupContext context, IE
                     TakeAsync(
                         new(repository, plan, plan.Due, IsFull: false, settings, IsScheduled: true),
                         workloads,
-                        cancellationToken
+                        stop.Token
                     )
                 );
             }
@@ -87,16 +88,44 @@ public sealed class BackupScheduler(IApiClient client, BackupContext context, IE
                 // The running backups go on, and the next look may succeed.
             }
 
-            await ((Task)Task.WhenAll(batches))
+            Task running = Task.WhenAll(batches);
+            await running
                 .WaitAsync(s_pollInterval, context.Time, cancellationToken)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        } while (
-            !batches.TrueForAll(batch => batch.IsCompleted)
-            && policy() == settings
-            && !cancellationToken.IsCancellationRequested
-        );
+            var current = policy();
+            if (current.Target != settings.Target)
+            {
+                await stop.CancelAsync();
+                await running.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                return [];
+            }
+
+            settings = current;
+        } while (!batches.TrueForAll(batch => batch.IsCompleted) && !cancellationToken.IsCancellationRequested);
 
         return [.. (await Task.WhenAll(batches)).SelectMany(results => results)];
+    }
+
+    /// <summary>Records a failure for the claims that a process was started for and has left as they were.</summary>
+    /// <remarks>They then wait as after any failure, instead of having their pods frozen again at once.</remarks>
+    public async Task RecordCrashAsync(
+        IReadOnlyList<ClaimedVolume> started,
+        BackupPlan plan,
+        string reason,
+        CancellationToken cancellationToken
+    )
+    {
+        foreach (var claimed in plan.Due.IntersectBy(started.Select(StateOf), StateOf))
+        {
+            await RecordFailureAsync(claimed, $"The backup failed: {reason}", cancellationToken);
+        }
+
+        static (string, string?, string?) StateOf(ClaimedVolume claimed) =>
+            (
+                claimed.Source.Volume,
+                BackupAnnotations.TextOf(claimed.Volume, BackupAnnotations.Last),
+                BackupAnnotations.TextOf(claimed.Volume, BackupAnnotations.FailedAt)
+            );
     }
 
     /// <summary>Backs claims up now.</summary>
@@ -234,20 +263,26 @@ public sealed class BackupScheduler(IApiClient client, BackupContext context, IE
         {
             var claimed = workload.First(claimed => claimed.Source.Volume == failure.Volume);
             context.Warn($"{claimed.Name}: {failure.Error}");
-            if (batch.Policy is not null)
-            {
-                events.Event(claimed.Claim, "Warning", "BackupFailed", failure.Error!);
-                var now = BackupAnnotations.Format(context.Time.GetUtcNow());
-                await _backups.AnnotateAsync(
-                    failure.Volume,
-                    new() { [ClaimBackups.ProblemAnnotation] = failure.Error, [BackupAnnotations.FailedAt] = now },
-                    null,
-                    cancellationToken
-                );
-            }
+            await (
+                batch.Policy is null
+                    ? Task.CompletedTask
+                    : RecordFailureAsync(claimed, failure.Error!, cancellationToken)
+            );
         }
 
         return results;
+    }
+
+    private Task RecordFailureAsync(ClaimedVolume claimed, string problem, CancellationToken cancellationToken)
+    {
+        events.Event(claimed.Claim, "Warning", "BackupFailed", problem);
+        var now = BackupAnnotations.Format(context.Time.GetUtcNow());
+        return _backups.AnnotateAsync(
+            claimed.Source.Volume,
+            new() { [ClaimBackups.ProblemAnnotation] = problem, [BackupAnnotations.FailedAt] = now },
+            null,
+            cancellationToken
+        );
     }
 
     // While it waited for its turn, a command or another server may have taken it, or it may have been deleted.

@@ -3,6 +3,7 @@ using System.Text.Json.Nodes;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Volumes;
 using Trireme.Client;
+using Trireme.Cluster.Snapshots;
 using Trireme.Primitives;
 
 namespace Trireme.Cluster.Backups;
@@ -79,7 +80,10 @@ public sealed class ClaimBackups(IApiClient client, BackupContext context)
     )
     {
         var ledger = schedule?.Target is null ? null : new BackupLedger(client, context, repository, schedule);
-        await (ledger?.CheckTargetAsync(cancellationToken) ?? Task.CompletedTask);
+        await (
+            ledger?.CheckTargetAsync(cancellationToken)
+            ?? TargetIdentity.InspectAsync(context.Machine, repository.Place, context.Time, cancellationToken)
+        );
         var orders = new List<CopyOrder>();
         foreach (var source in sources)
         {

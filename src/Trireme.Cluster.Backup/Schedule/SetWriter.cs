@@ -141,6 +141,7 @@ public sealed class SetWriter(
             [.. entries.OrderBy(entry => entry.Name, StringComparer.Ordinal)]
         )
         {
+            Round = Results is null && plan?.IsSlowRound == true ? plan.RoundStarted : null,
             SnapshotProblem = snapshotProblem,
             LockedUntil = LockedUntil(locking.Rule, BackupCatalog.TimeOf(name)!.Value, copies),
         };
@@ -200,7 +201,7 @@ public sealed class SetWriter(
 
     private static bool IsOnSchedule(ClaimedVolume claimed, BackupName copy, BackupPlan? plan) =>
         plan?.Claims.Find(one => one.Claimed.Name == claimed.Name).Schedule
-            is { Due: not null, IsPending: false, RetryAt: null }
+            is { Due: not null, IsPending: false, RetryAt: null, IsOverdue: false }
         && copy.Taken == BackupAnnotations.TimeOf(claimed.Volume, BackupAnnotations.Last);
 
     // Not simply the newest: that may be one of a group whose other copies were never finished.

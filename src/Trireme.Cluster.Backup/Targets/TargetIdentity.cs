@@ -61,6 +61,39 @@ public sealed record TargetIdentity(string Id, DateTimeOffset Since, IReadOnlyLi
         );
     }
 
+    /// <summary>Returns whether a place is a directory on this server's own disk.</summary>
+    /// <exception cref="SnapshotException">It is on a file system of <c>/etc/fstab</c> that is not mounted.</exception>
+    public static Task<bool> InspectAsync(
+        MachineDirectory machine,
+        string place,
+        TimeProvider time,
+        CancellationToken cancellationToken
+    )
+    {
+        return SnapshotTargets.IsRemote(place)
+            ? Task.FromResult(false)
+            : new StallGuard(place, StallGuard.DefaultTimeout, time).CallAsync(Inspect, cancellationToken);
+
+        bool Inspect()
+        {
+            var existing = place;
+            while (!Directory.Exists(existing) && Path.GetDirectoryName(existing) is { } parent)
+            {
+                existing = parent;
+            }
+
+            var path = Path.Join(MountPoints.RealPath(existing), Path.GetRelativePath(existing, place));
+            var fstab = File.Exists("/etc/fstab") ? File.ReadAllLines("/etc/fstab") : [];
+            return
+                FindMissingMount(path, fstab, mount =>
+                    Directory.Exists(mount) && MountPoints.IsMountPoint(MountPoints.RealPath(mount))
+                )
+                    is { } missing
+                ? throw new SnapshotException($"{place} is on {missing}, which is in /etc/fstab but is not mounted")
+                : SnapshotTargets.IsOnOwnDisk(machine, existing);
+        }
+    }
+
     /// <summary>The entry of <c>/etc/fstab</c> that should hold a directory, if it is not mounted.</summary>
     internal static string? FindMissingMount(string place, IEnumerable<string> fstab, Func<string, bool> isMounted) =>
         fstab

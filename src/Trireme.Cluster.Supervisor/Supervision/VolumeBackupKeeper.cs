@@ -27,6 +27,7 @@ internal sealed class VolumeBackupKeeper(
     private readonly Job _backups = new();
     private readonly Job _drills = new();
     private readonly Job _pruning = new();
+    private List<ClaimedVolume> _started = [];
     private long? _checkedAt;
 
     /// <summary>Starts what is due.</summary>
@@ -45,6 +46,7 @@ internal sealed class VolumeBackupKeeper(
             return null;
         }
 
+        var failure = _backups.Running.IsCompleted ? _backups.Failure : null;
         var plan = await _scheduler.ReportAsync(policy, cancellationToken);
         _checkedAt = time.GetTimestamp();
         if (policy.Target is null)
@@ -52,11 +54,18 @@ internal sealed class VolumeBackupKeeper(
             return null;
         }
 
+        if (failure is not null && _started.Count > 0)
+        {
+            await _scheduler.RecordCrashAsync(_started, plan, failure, cancellationToken);
+            (_started, plan) = ([], await _scheduler.PlanAsync(policy, cancellationToken));
+        }
+
         plan = plan.IsRoundDue(lastSnapshot) ? await _scheduler.BeginRoundAsync(policy, cancellationToken) : plan;
 
         // Each volume has its own delay after a failure, so that none holds up the others.
         if (plan.Due.Count > 0 && _backups.Running.IsCompleted)
         {
+            _started = plan.Due;
             Start(_backups, ["backup", "create", "--due"], cancellationToken);
             if (plan.HasPendingVolumes)
             {
@@ -109,12 +118,12 @@ internal sealed class VolumeBackupKeeper(
                     isBackground: true
                 );
                 logger.LogInformation("{Output}", output.ReplaceLineEndings("; "));
-                job.FailedAt = null;
+                (job.FailedAt, job.Failure) = (null, null);
             }
             catch (PhaseException error)
             {
                 logger.LogWarning("'trireme {Command}' failed: {Reason}", string.Join(' ', arguments), error.Message);
-                job.FailedAt = time.GetTimestamp();
+                (job.FailedAt, job.Failure) = (time.GetTimestamp(), error.Message);
             }
         }
     }
@@ -124,5 +133,7 @@ internal sealed class VolumeBackupKeeper(
         public Task Running { get; set; } = Task.CompletedTask;
 
         public long? FailedAt { get; set; }
+
+        public string? Failure { get; set; }
     }
 }

@@ -8,8 +8,8 @@ public sealed record SnapshotRetention(TimeSpan Interval, int Keep, TimeSpan Kee
 {
     public const int DefaultKeep = 28;
 
-    /// <summary>Whether a target also keeps older backups by age. Any other count than the default is a limit that the user chose.</summary>
-    public bool KeepsHistory => Keep == DefaultKeep;
+    /// <summary>Whether a target also keeps older backups by age. A count below the default is a limit that the user chose.</summary>
+    public bool KeepsHistory => Keep >= DefaultKeep;
 
     public bool IsTooOld(DateTimeOffset taken, DateTimeOffset now) => KeepFor > TimeSpan.Zero && now - taken > KeepFor;
 

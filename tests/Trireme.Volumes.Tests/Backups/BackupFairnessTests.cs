@@ -15,7 +15,7 @@ public sealed class BackupFairnessTests
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task A_round_with_a_slow_volume_gets_an_incomplete_set_in_time_and_a_good_one_at_its_end()
+    public async Task A_round_with_a_slow_volume_gets_an_incomplete_set_in_time_which_a_good_one_replaces()
     {
         await using var site = new BackedUpSite();
         site.AddVolume("slow", [1]);
@@ -35,14 +35,12 @@ public sealed class BackupFairnessTests
         Assert.False((await scheduler.PlanAsync(site.Policy, Token)).IsSetDue);
         site.Advance(TimeSpan.FromMinutes(10));
         await WriteDueSetAsync();
+        Assert.Equal(BackupState.Incomplete, Assert.Single(await site.ListAsync()).State);
         finished.SetResult();
         await round;
         await WriteDueSetAsync();
 
-        Assert.Equal(
-            [BackupState.Incomplete, BackupState.Good],
-            (await site.ListAsync()).Select(backup => backup.State)
-        );
+        Assert.Equal(BackupState.Good, Assert.Single(await site.ListAsync()).State);
 
         async Task WriteDueSetAsync()
         {
@@ -55,6 +53,28 @@ public sealed class BackupFairnessTests
             Assert.False((await scheduler.PlanAsync(site.Policy, Token)).IsSetDue);
             site.Advance(TimeSpan.FromSeconds(10));
         }
+    }
+
+    [Fact]
+    public async Task A_claim_whose_backup_crashed_waits_and_a_backup_without_it_is_not_good()
+    {
+        await using var site = new BackedUpSite();
+        site.AddVolume("data", [1]);
+        await site.SetIntervalAsync("data", "30m");
+        await site.CreateAsync();
+        site.Advance(TimeSpan.FromHours(6));
+        using var repository = site.Open();
+        var scheduler = new BackupScheduler(site.Api, site.Context, site);
+        var plan = await scheduler.BeginRoundAsync(site.Policy, Token);
+
+        var name = await site.SaveSnapshotAsync(repository);
+        await new SetWriter(site.Api, site.Context, repository, site.Policy).WriteAsync(name, null, Token);
+        await scheduler.RecordCrashAsync(plan.Due, plan, "killed", Token);
+
+        Assert.Equal(BackupState.Incomplete, await site.StateOfAsync(name));
+        Assert.Empty((await scheduler.PlanAsync(site.Policy, Token)).Due);
+        site.Advance(TimeSpan.FromMinutes(5));
+        Assert.Single((await scheduler.PlanAsync(site.Policy, Token)).Due);
     }
 
     [Theory]

@@ -20,6 +20,7 @@ public sealed class BackupHistoryTests : IAsyncDisposable
         Assert.InRange(rare.Count, 45, 60);
         Assert.InRange(frequent.Count, 100, 125);
         Assert.Subset(frequent, rare);
+        Assert.Subset(BackupHistory.Kept(_site.Policy.Retention with { Keep = 29 }, rare, rare.Max()), rare);
         Assert.InRange(rare.Max() - rare.Min(), TimeSpan.FromDays(330), TimeSpan.FromDays(365));
 
         HashSet<DateTimeOffset> Survivors(TimeSpan interval)

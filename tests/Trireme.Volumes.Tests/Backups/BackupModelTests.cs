@@ -94,7 +94,7 @@ public class BackupModelTests
             switch (random.Next(14))
             {
                 case 0 or 1:
-                    var interval = Pick("30m", "1d", "0", null);
+                    var interval = Pick("30m", "1d", "0", "0h", null);
                     Log.Add($"interval of {volume}: {interval}");
                     _intervals[volume].Add((site.Now, interval));
                     await site.SetIntervalAsync(volume, interval);
@@ -315,27 +315,14 @@ public class BackupModelTests
             }
 
             // Damage can also lie in a copy that no set names, where the first of these two finds it.
-            var name = await CreateAsync();
-            name = await site.VerifyAsync(name, [.. _live]) == 0 || _harmed.Count == 0 ? name : await CreateAsync();
+            var name = await site.CreateAsync();
+            name =
+                await site.VerifyAsync(name, [.. _live]) == 0 || _harmed.Count == 0 ? name : await site.CreateAsync();
             Assert.Equal(BackupState.Good, await site.StateOfAsync(name));
             foreach (var volume in _live)
             {
                 Assert.Equal(_writes[volume][^1].Blocks, await site.RestoreAsync(name, volume));
                 Assert.NotNull(site.Annotation(volume, BackupAnnotations.Last));
-            }
-        }
-
-        private async Task<string> CreateAsync()
-        {
-            try
-            {
-                return await site.CreateAsync();
-            }
-            catch (BackupException error)
-                when (_harmed.Count > 0 && error.Message.StartsWith("No space is freed", StringComparison.Ordinal))
-            {
-                site.Advance(TimeSpan.FromSeconds(10));
-                return (await site.ListAsync())[^1].Name;
             }
         }
     }

@@ -57,6 +57,49 @@ public sealed class BackupSetTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task The_latest_backup_takes_older_data_rather_than_none()
+    {
+        await _site.CreateAsync();
+        _site.Write("data", BackupRepositoryTests.Noise(2, 9000));
+        var name = await _site.CreateAsync();
+        LargestChunk()[200] ^= 1;
+        await _site.VerifyAsync(name, "data");
+
+        Assert.Equal([s_good], await _site.RestoreAsync(name, "data", isLatest: true));
+        await Assert.ThrowsAsync<BackupException>(() => _site.RestoreAsync(name, "data"));
+    }
+
+    [Fact]
+    public async Task An_unreadable_old_copy_is_reported_costs_no_downloads_and_goes_with_its_backup()
+    {
+        _site.Policy = _site.Policy with { Retention = _site.Policy.Retention with { Keep = 3 } };
+        await _site.CreateAsync();
+        await _site.CreateAsync();
+        var old = await _site.CreateAsync();
+        _site.Bucket.Files[
+            _site.Bucket.Files.Keys.Where(path => path.EndsWith(".backup", StringComparison.Ordinal)).Max()!
+        ][^1] ^= 1;
+        await _site.CreateAsync();
+        var before = _site
+            .Bucket.Files.Where(file => file.Value == LargestChunk())
+            .Select(file => $"get {file.Key}")
+            .Single();
+        var requests = new System.Collections.Concurrent.ConcurrentBag<string>();
+        _site.Bucket.OnRequest = (verb, path) => requests.Add($"{verb} {path}");
+
+        await _site.CreateAsync();
+        Assert.DoesNotContain(before, requests);
+        Assert.Contains((await _site.RecordAsync()).Warnings(), warning =>
+            warning.Contains("No space is freed", StringComparison.Ordinal)
+        );
+
+        using var repository = _site.Open();
+        await new BackupPruner(_site.Api, _site.Context, repository, _site.Policy).DeleteAsync(old, _site.Token);
+        await _site.CreateAsync();
+        Assert.Empty((await _site.RecordAsync()).Warnings());
+    }
+
+    [Fact]
     public async Task A_missing_copy_is_not_replaced_by_a_later_one()
     {
         var first = await _site.CreateAsync();
@@ -159,6 +202,11 @@ public sealed class BackupSetTests : IAsyncDisposable
             _site.Annotation("data", ClaimBackups.ProblemAnnotation),
             StringComparison.Ordinal
         );
+        using var repository = _site.Open();
+        await Assert.ThrowsAsync<SnapshotException>(() =>
+            new BackupLedger(_site.Api, _site.Context, repository, _site.Policy).ReconcileAsync(_site.Token)
+        );
+        Assert.NotNull(_site.Annotation("data", BackupAnnotations.Last));
         Assert.Empty(_site.Bucket.Files);
 
         Assert.Equal([s_good], await _site.RestoreAsync(await _site.CreateAsync(isNewTarget: true), "data"));

@@ -50,9 +50,12 @@ internal static class BackupCommand
                 IsDryRun = parsed.GetValue(dryRun),
                 DropsDeletedVolumes = parsed.GetValue(deleted),
             };
-            return await pruner.TryPruneAllAsync(cancellationToken)
-                ? ExitCode.Done
-                : throw new BackupException("Nothing is deleted while a restore or drill is running: try again later");
+            if (!await pruner.TryPruneAllAsync(cancellationToken))
+            {
+                throw new BackupException("Nothing is deleted while a restore or drill is running: try again later");
+            }
+
+            return pruner.HasObstacles ? throw new BackupException("Some space was not freed") : ExitCode.Done;
         }
     }
 

@@ -39,7 +39,10 @@ internal static class SnapshotSaver
         var setting = SnapshotOptions.IsConfigured(config, request.To) ? config.SnapshotTarget : null;
         await using var server = setting is null ? null : new BackupServer(directory);
         using var locations = SnapshotOptions.Open(directory, request.To);
-        locations.CheckPrimary = server is null ? null : (_, stop) => CheckTargetAsync(server, stop);
+        locations.CheckPrimary = (target, stop) =>
+            server is null
+                ? TargetIdentity.InspectAsync(directory, target.Place, MachineClock.Time, stop)
+                : CheckTargetAsync(server, stop);
         var taken = await new SnapshotTaker(
             directory,
             config,
