@@ -16,6 +16,9 @@ internal sealed class OwnLab(string name, string kubeconfig, Dictionary<string, 
     public static async Task<OwnLab> UpAsync(string name, params string[] shape)
     {
         await LabFixture.TriremeAsync("down", "--name", name);
+
+        // A shard may be the first to run on this host.
+        await LabFixture.TriremeAsync("engines", "install");
         await LabFixture.TriremeAsync(["up", "--name", name, "--no-egress", "--no-install", .. shape]);
         var machines = JsonElement.Parse(await LabFixture.TriremeAsync("lab", "ls", "--name", name, "-o", "json")).GetProperty("machines").EnumerateArray()
             .ToDictionary(m => m.GetProperty("name").GetString()!, m => (m.GetProperty("address").GetString()!, m.GetProperty("dataDir").GetString()!));
