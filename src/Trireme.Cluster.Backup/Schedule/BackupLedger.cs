@@ -90,7 +90,8 @@ public sealed class BackupLedger(
 
     internal async Task ReconcileLockedAsync(CancellationToken cancellationToken)
     {
-        // In this order, a copy that a volume names is in the listing.
+        // In this order, the copies and the snapshot that count are in the listing.
+        var counted = (await SnapshotRecord.ReadAsync(client, cancellationToken))?.AtTarget;
         var claims = await _claims.ListAsync(cancellationToken);
         var catalog = await BackupCatalog.ReadAsync(repository, cancellationToken);
 
@@ -108,7 +109,9 @@ public sealed class BackupLedger(
         }
 
         var own = (await catalog.ListAsync(cancellationToken)).FindAll(IsOwn);
-        await ForgetSnapshotAsync(catalog, cancellationToken);
+        await (
+            counted?.Target == Target ? ForgetSnapshotAsync(counted, catalog, cancellationToken) : Task.CompletedTask
+        );
         var newest = own.FindLast(backup => backup.Set is not null)?.Set;
         var summary = new BackupSummary(
             own.Count,
@@ -142,31 +145,29 @@ public sealed class BackupLedger(
             ? $"Object Lock no longer protects new backups, and the last protection ends at {BackupAnnotations.Format(until)}: check the bucket's default retention and the key's rights"
             : null;
 
-    private async Task ForgetSnapshotAsync(BackupCatalog catalog, CancellationToken cancellationToken)
+    private async Task ForgetSnapshotAsync(
+        TargetSnapshot counted,
+        BackupCatalog catalog,
+        CancellationToken cancellationToken
+    )
     {
-        if (
-            await SnapshotRecord.ReadAsync(client, cancellationToken) is not { AtTarget: { } counted } record
-            || counted.Target != Target
-        )
-        {
-            return;
-        }
-
         var second = DateTimeOffset.FromUnixTimeSeconds(counted.Taken.ToUnixTimeSeconds());
+        var isIntact = catalog.Snapshots.Keys.Any(name =>
+            BackupCatalog.TimeOf(name) == second && catalog.DamageOfSnapshot(name) is null
+        );
         if (
-            !catalog.Snapshots.Keys.Any(name =>
-                BackupCatalog.TimeOf(name) == second && catalog.DamageOfSnapshot(name) is null
-            )
+            !isIntact
+            && await SnapshotRecord.ReadAsync(client, cancellationToken) is { } record
+            && record.AtTarget == counted
         )
         {
             // With a warning, the schedule takes another one.
-            await (
-                record with
-                {
-                    AtTarget = null,
-                    Warning = "the last snapshot at snapshotTarget is missing or damaged",
-                }
-            ).WriteAsync(client, cancellationToken);
+            var forgotten = record with
+            {
+                AtTarget = null,
+                Warning = "the last snapshot at snapshotTarget is missing or damaged",
+            };
+            await forgotten.WriteAsync(client, cancellationToken);
         }
     }
 }

@@ -17,6 +17,7 @@ using Trireme.Cluster.Pki;
 using Trireme.Cluster.Snapshots;
 using Trireme.Cluster.Supervision;
 using Trireme.Cluster.Turns;
+using Trireme.Import.Restoring.Holding;
 using Trireme.Primitives;
 
 namespace Trireme.Cluster.Reporting;
@@ -49,6 +50,7 @@ public sealed class ClusterStatusReader(IApiClient client, MachineDirectory? dir
         var sliceTask = TryAsync(stop => client.FindAsync<EndpointSlice>("default", "kubernetes", stop), "API servers", warnings, cancellationToken);
         var snapshotTask = TryAsync<List<SnapshotRecord>>(async stop => await SnapshotRecord.ReadAsync(client, stop) is { } taken ? [taken] : [], "Snapshots", warnings, cancellationToken);
         var volumesTask = TryAsync(VolumesAsync, "Volumes", [], cancellationToken);
+        var restoresTask = TryAsync<List<string>>(async stop => await UnfinishedRestores.DescribeAsync(client, stop), "Restores", [], cancellationToken);
         var recordTask = TryAsync(stop => BackupRecord.ReadAsync(client, stop), "Backups", [], cancellationToken);
         var membersTask = TryAsync(stop => MembersAsync(directory, QuorumTimeout, time, stop), "etcd members", warnings, cancellationToken, QuorumTimeout);
         var supervisorTask = TryAsync(SupervisorAsync, "This machine's supervisor", warnings, cancellationToken);
@@ -87,6 +89,7 @@ public sealed class ClusterStatusReader(IApiClient client, MachineDirectory? dir
         var (claims, volumes) = await volumesTask ?? new([], []);
         var record = await recordTask is { } found && found.Target == (config is { IsServer: true } ? config.SnapshotTarget : snapshot?.Target) ? found : null;
         warnings.AddRange(record?.Warnings() ?? []);
+        warnings.AddRange(await restoresTask ?? []);
         var wanted = claims.Where(BackupCoverage.IsWanted).Select(claim => claim.Metadata.Uid).ToHashSet();
         var backups = volumes.Where(volume => wanted.Contains(volume.Spec?.ClaimRef?.Uid)).GroupBy(v => v.Spec!.ClaimRef!.Namespace ?? "").OrderBy(space => space.Key, StringComparer.Ordinal)
             .Select(space => BackupCoverage.Of(space.Key, [.. space], snapshot?.AtTarget)).ToList();

@@ -23,7 +23,6 @@ internal sealed class BackupEndpoints(VolumeEndpoints volumes, Quiescer quiescer
             await (
                 (http.Request.Method, path) switch
                 {
-                    ("POST", ["sessions"]) => http.AnswerAsync("yes"),
                     ("POST", ["hooks"]) => HoldAsync(http, session),
                     ("POST", ["freeze"]) => FreezeAsync(http, session),
                     ("POST", ["thaw"]) => http.AnswerAsync(quiescer.Thaw(session) ? "held" : "expired"),

@@ -62,10 +62,6 @@ public sealed class BackupSessionTests : IEventRecorder, IAsyncLifetime
         string? fieldPath
     ) { }
 
-    [Fact]
-    public async Task The_node_says_that_it_knows_sessions() =>
-        Assert.Equal((200, "yes"), await AskAsync("sessions", ""));
-
     [Theory]
     [InlineData("session=recovery")]
     [InlineData("session=")]

@@ -266,6 +266,35 @@ public sealed class BackupSetTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task A_damaged_snapshot_stops_counting()
+    {
+        var (taken, name) = (_site.Now, await _site.CreateAsync());
+        var record = new SnapshotRecord
+        {
+            Name = name,
+            Taken = taken,
+            Machine = "",
+            Place = "",
+            DatabaseBytes = 0,
+            AtTarget = new(_site.Policy.Target!, taken, false),
+        };
+        await record.WriteAsync(_site.Api, _site.Token);
+        using var repository = _site.Open();
+        var ledger = new BackupLedger(_site.Api, _site.Context, repository, _site.Policy);
+        await ledger.ReconcileAsync(_site.Token);
+        Assert.NotNull((await SnapshotRecord.ReadAsync(_site.Api, _site.Token))!.AtTarget);
+
+        await new DamageReporter(_site.Context, repository, ledger).RecordSnapshotAsync(
+            name,
+            "it is truncated",
+            _site.Token
+        );
+
+        Assert.Equal(BackupState.Damaged, await _site.StateOfAsync(name));
+        Assert.Null((await SnapshotRecord.ReadAsync(_site.Api, _site.Token))!.AtTarget);
+    }
+
+    [Fact]
     public async Task A_lock_that_lapses_is_reported()
     {
         _site.Bucket.Locking = new(true, new("COMPLIANCE", TimeSpan.FromDays(7)));
