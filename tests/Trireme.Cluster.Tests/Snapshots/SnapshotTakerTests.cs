@@ -119,7 +119,7 @@ public sealed class SnapshotTakerTests : IAsyncLifetime
         var key = RecoveryKey.Of(new PkiDirectory(Machine.Pki, TimeProvider.System, NullLogger.Instance));
         BackupSite.Of(Machine).CreateSuccessor(Machine);
         var restored = await TakeAfterAsync(first);
-        Assert.Equal(restored.Name, await SnapshotLocations.FindLatestAsync(locations.Primary, null, key, Token));
+        Assert.Equal(restored.Name, await SnapshotLocations.FindLatestAsync(locations.Primary, null, key, _ => false, Token));
 
         // Every release prunes the names that begin as its own do.
         Assert.False(SnapshotName.IsOf(restored.Name, first.Header.Cluster));
@@ -127,7 +127,7 @@ public sealed class SnapshotTakerTests : IAsyncLifetime
         var returned = await TakeAfterAsync(restored);
 
         var refusal = await Assert.ThrowsAsync<SnapshotException>(() =>
-            SnapshotLocations.FindLatestAsync(locations.Primary, null, key, Token)
+            SnapshotLocations.FindLatestAsync(locations.Primary, null, key, _ => false, Token)
         );
         Assert.Contains($"{returned.Name} or {restored.Name}", refusal.Message, StringComparison.Ordinal);
 
