@@ -125,10 +125,8 @@ public class UndoTests(LabFixture lab)
     private static async Task ExtractAsync(string target, string key)
     {
         using var laptop = new TempDirectory();
-        var extract = PageCommand
-            .Of("docs/guides/backup-restore.md", "trireme backup extract")
-            .With("PLACE", target)
-            .With("KEY", key);
+        var command = PageCommand.Of("docs/guides/backup-restore.md", "trireme backup extract");
+        var extract = command.With("PLACE", target).With("KEY", key);
         await extract.With("shop/data", $"{Shop}/data").TypeAsync(laptop.Path);
         await extract.With("--claim shop/data --to data", $"--namespace {Shop} --to shop.yaml").TypeAsync(laptop.Path);
 
