@@ -110,7 +110,7 @@ public class ClusterFileReaderTests
     }
 
     [Theory]
-    [InlineData("ingress: yes, overlay: auto, snapshotKeepFor: 30d, podCIDR: null")]
+    [InlineData("ingress: yes, overlay: auto, snapshotKeepFor: 365d, podCIDR: null")]
     [InlineData("ingress: no, podCIDR: 10.7.0.0/16", "ingress", "podCIDR")]
     public void Defaults_and_other_spellings_are_no_difference(string settings, params string[] expected)
     {
