@@ -1,11 +1,10 @@
 using System.Security.Cryptography;
-using Trireme.Cluster.Backups;
 using Trireme.Component.Mounts;
 
 namespace Trireme.Cluster.Snapshots;
 
 /// <summary>Tells the target that has the cluster's backups from a bare mount point or an emptied bucket.</summary>
-/// <remarks>The target has a file <c>sets/ID.target</c>, and the cluster's <see cref="BackupRecord"/> has the ID.</remarks>
+/// <remarks>The target has a file <c>sets/ID.target</c>, and the cluster's record of its backups has the ID.</remarks>
 /// <param name="Id">Names the file.</param>
 /// <param name="Since">When it was first written. Older backups are from earlier releases.</param>
 /// <param name="OnDiskOf">For a directory that each server has on its own disk, those that have used it.</param>

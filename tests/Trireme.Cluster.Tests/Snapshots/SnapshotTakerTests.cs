@@ -119,7 +119,10 @@ public sealed class SnapshotTakerTests : IAsyncLifetime
         var key = RecoveryKey.Of(new PkiDirectory(Machine.Pki, TimeProvider.System, NullLogger.Instance));
         BackupSite.Of(Machine).CreateSuccessor(Machine);
         var restored = await TakeAfterAsync(first);
-        Assert.Equal(restored.Name, await SnapshotLocations.FindLatestAsync(locations.Primary, null, key, _ => false, Token));
+        Assert.Equal(
+            restored.Name,
+            await SnapshotLocations.FindLatestAsync(locations.Primary, null, key, _ => false, Token)
+        );
 
         // Every release prunes the names that begin as its own do.
         Assert.False(SnapshotName.IsOf(restored.Name, first.Header.Cluster));
