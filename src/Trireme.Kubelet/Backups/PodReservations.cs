@@ -12,15 +12,15 @@ internal sealed class PodReservations(TimeProvider time)
 
     /// <summary>Takes all pods or none, so that two sessions never wait for each other.</summary>
     /// <returns>A reservation for each pod, in their order.</returns>
-    /// <exception cref="IOException">Another session still has one after <paramref name="patience"/>.</exception>
+    /// <exception cref="IOException">Another session still has one after <paramref name="maxWait"/>.</exception>
     public async Task<List<Reservation>> ReserveAsync(
         string session,
         List<Pod> pods,
-        TimeSpan patience,
+        TimeSpan maxWait,
         CancellationToken cancellationToken
     )
     {
-        using var deadline = new CancellationTokenSource(patience, time);
+        using var deadline = new CancellationTokenSource(maxWait, time);
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(deadline.Token, cancellationToken);
         while (true)
         {
