@@ -109,7 +109,7 @@ public sealed class BackupPruner(
         var expired = ExpiredOf(catalog, catalog.Copies[latest.Series], [.. NamedBy(backups), latest], backups, null);
         if (await DeleteAsync(catalog.Copies[latest.Series], expired, cancellationToken) is { } obstacle)
         {
-            throw new BackupException(obstacle);
+            throw new BackupException(obstacle.Message, obstacle);
         }
 
         async Task<(BackupCatalog, List<ListedBackup>)> ReadAsync(CancellationToken stop)
@@ -149,7 +149,9 @@ public sealed class BackupPruner(
                 var isOurs =
                     volume is not null || await IsOfDeletedVolumeAsync(series.Last(), volumes, cancellationToken);
                 obstacles.AddRange(
-                    isOurs && await DeleteAsync(series, expired, cancellationToken) is { } obstacle ? [obstacle] : []
+                    isOurs && await DeleteAsync(series, expired, cancellationToken) is { } obstacle
+                        ? [obstacle.Message]
+                        : []
                 );
             }
             catch (Exception error) when (ExpectedFailure.Is(error) && !TargetRetry.IsOutage(error))
@@ -308,7 +310,7 @@ public sealed class BackupPruner(
     }
 
     /// <returns>Null, or why no space was freed.</returns>
-    private async Task<string?> DeleteAsync(
+    private async Task<BackupException?> DeleteAsync(
         IEnumerable<BackupName> series,
         List<BackupName> expired,
         CancellationToken cancellationToken
@@ -327,7 +329,7 @@ public sealed class BackupPruner(
             ? null
             : await BackupLock.OfSeries(name).GetAsync(client, context, DeleteLockedAsync, cancellationToken);
         context.Report($"{Verb} {expired.Count} copies of the series {name}");
-        return obstacle?.Message;
+        return obstacle;
 
         async Task<BackupException?> DeleteLockedAsync(CancellationToken stop)
         {

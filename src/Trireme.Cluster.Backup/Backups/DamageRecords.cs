@@ -104,7 +104,7 @@ internal sealed class DamageRecords(BackupRepository repository)
             if (await FindProblemAsync(backup) is { } problem)
             {
                 copies.Add(backup.Name.ToString());
-                reason ??= problem;
+                reason ??= problem.Message;
             }
         }
 
@@ -116,7 +116,7 @@ internal sealed class DamageRecords(BackupRepository repository)
         );
         await WriteAsync(series, damage, cancellationToken);
 
-        async Task<string?> FindProblemAsync(StoredBackup backup)
+        async Task<BackupException?> FindProblemAsync(StoredBackup backup)
         {
             try
             {
@@ -133,13 +133,14 @@ internal sealed class DamageRecords(BackupRepository repository)
                 }
 
                 return needed
-                    .Select(chunk => bad.GetValueOrDefault(chunk.Id))
-                    .FirstOrDefault(problem => problem is not null);
+                    .Where(chunk => bad.ContainsKey(chunk.Id))
+                    .Select(chunk => new BackupException(bad[chunk.Id]))
+                    .FirstOrDefault();
             }
             catch (BackupException error)
             {
                 // What cannot be read now keeps its verdict.
-                return error.IsDamage || known.Affects(backup.Name) ? error.Message : null;
+                return error.IsDamage || known.Affects(backup.Name) ? error : null;
             }
         }
     }

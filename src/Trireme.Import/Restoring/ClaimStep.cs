@@ -3,6 +3,7 @@ using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
 using Trireme.Import.Planning;
 using Trireme.Import.Reading;
+using Trireme.Import.Restoring.Holding;
 
 namespace Trireme.Import.Restoring;
 
@@ -83,7 +84,7 @@ internal sealed record ClaimStep(ImportItem Item, VolumeRecovery Recovery, strin
     }
 
     /// <summary>Deletes the replaced claim, whose pods are gone. Returns what to wait for, or null once it is gone too.</summary>
-    public async Task<string?> ClearAsync(IApiClient client, CancellationToken cancellationToken)
+    public async Task<Obstacle?> ClearAsync(IApiClient client, CancellationToken cancellationToken)
     {
         var live = await FindAsync(client, cancellationToken);
         if (live is null || live.Metadata.Uid != ReplacedUid)
@@ -93,14 +94,14 @@ internal sealed record ClaimStep(ImportItem Item, VolumeRecovery Recovery, strin
 
         if (live.Metadata.DeletionTimestamp is not null)
         {
-            return $"The claim {Item.Name} is still being deleted. A finalizer may hold it";
+            return new($"The claim {Item.Name} is still being deleted. A finalizer may hold it");
         }
 
         // A pending claim takes the volume that is reserved for its name. Its deletion would erase the restored data.
         var volume = await client.Confirmed().FindAsync<PersistentVolume>(null, Volume, cancellationToken);
         if (volume?.Spec?.ClaimRef?.Uid == ReplacedUid)
         {
-            return live.Spec?.VolumeName == Volume ? null : $"The claim {Item.Name} is not bound yet";
+            return live.Spec?.VolumeName == Volume ? null : new($"The claim {Item.Name} is not bound yet");
         }
 
         if (UndeletedUid is not null)
@@ -116,7 +117,7 @@ internal sealed record ClaimStep(ImportItem Item, VolumeRecovery Recovery, strin
             new(PreconditionUid: ReplacedUid),
             cancellationToken
         );
-        return $"The claim {Item.Name} is being deleted";
+        return new($"The claim {Item.Name} is being deleted");
     }
 
     /// <summary>Fails the claim unless it has the restored volume. One that somebody else has created gets its saved metadata.</summary>

@@ -227,10 +227,11 @@ public sealed class RestorePlanner(IApiClient client, IVolumeSource volumes, Res
         new Relocation(from, to, isCopy ? new(options.CopyAccess) : null).Apply(items);
         if (
             isCopy
-            && await CopyNetwork.ConfineAsync(_objects, items, to, options.CopyAccess, cancellationToken) is { } problem
+            && await CopyNetwork.ConfineAsync(_objects, items, to, options.CopyAccess, cancellationToken)
+                is { } obstacle
         )
         {
-            problems.Add(problem);
+            problems.Add(obstacle.Reason);
         }
 
         return isCopy;

@@ -26,7 +26,7 @@ internal static class CopyNetwork
         """;
 
     /// <summary>Adds the policy to the items. Returns why it would not work in that namespace, if it would not.</summary>
-    public static async Task<string?> ConfineAsync(
+    public static async Task<Obstacle?> ConfineAsync(
         ObjectClient client,
         List<ImportItem> items,
         string space,
@@ -49,7 +49,7 @@ internal static class CopyNetwork
             var slices = await client.ListAsync(EndpointSlice.Resource, "default", cancellationToken);
             if (!slices.Exists(IsOfApi))
             {
-                return "--copy-allow api cannot be granted: the Service default/kubernetes has no endpoints";
+                return new("--copy-allow api cannot be granted: the Service default/kubernetes has no endpoints");
             }
 
             foreach (var slice in slices.Where(IsOfApi))
@@ -76,7 +76,9 @@ internal static class CopyNetwork
             .FirstOrDefault();
         return other is null
             ? null
-            : $"The copy cannot be confined to {space}: {other}. Choose a new namespace, or pass --copy-allow network";
+            : new(
+                $"The copy cannot be confined to {space}: {other}. Choose a new namespace, or pass --copy-allow network"
+            );
     }
 
     private static bool Opens(ImportItem policy) =>

@@ -183,28 +183,28 @@ internal sealed class NamespaceRestore(ObjectClient client, NamespaceSurvey surv
             _restarts.Contains(workload.Key)
         );
 
-    private async Task<string?> RetireRevisionsAsync(CancellationToken cancellationToken)
+    private async Task<Obstacle?> RetireRevisionsAsync(CancellationToken cancellationToken)
     {
-        var (revisions, obstacle) = (new StaleRevisions(client), (string?)null);
+        var (revisions, obstacle) = (new StaleRevisions(client), (Obstacle?)null);
         foreach (var workload in await ListRestartedAsync(cancellationToken))
         {
             if (!await revisions.TryRetireAsync(workload, survey.Judge.SavedOf(workload)!, cancellationToken))
             {
-                obstacle = $"The controller of {workload} has not taken up the saved template";
+                obstacle = new($"The controller of {workload} has not taken up the saved template");
             }
         }
 
         return obstacle;
     }
 
-    private async Task<string?> FindUnobservedAsync(CancellationToken cancellationToken)
+    private async Task<Obstacle?> FindUnobservedAsync(CancellationToken cancellationToken)
     {
         foreach (var workload in survey.Workloads[WorkloadFate.Restarted].Where(workload => workload.IsCustom))
         {
             var live = await client.Reader.FindAsync(survey.Judge.SavedOf(workload)!.Path, cancellationToken);
             if (live is not null && !StaleRevisions.IsObserved(live))
             {
-                return workload.ToString();
+                return new($"The operator of {workload} has not seen the saved object");
             }
         }
 
@@ -227,7 +227,9 @@ internal sealed class NamespaceRestore(ObjectClient client, NamespaceSurvey surv
                 }
 
                 return remaining is [var first, ..]
-                    ? $"{first.Kind} {survey.Name}/{first.Name} does not stop. Its node may be down, or a finalizer hold it"
+                    ? new Obstacle(
+                        $"{first.Kind} {survey.Name}/{first.Name} does not stop. Its node may be down, or a finalizer hold it"
+                    )
                     : null;
             },
             cancellationToken

@@ -13,21 +13,21 @@ internal sealed class Waiter(TimeProvider time, TimeSpan timeout)
     /// <param name="step">Returns what it waits for, or null when it is done.</param>
     /// <param name="cancellationToken">Stops the wait.</param>
     /// <exception cref="ConfigurationException">The time has run out.</exception>
-    public async Task UntilAsync(Func<Task<string?>> step, CancellationToken cancellationToken)
+    public async Task UntilAsync(Func<Task<Obstacle?>> step, CancellationToken cancellationToken)
     {
         if (await TryUntilAsync(step, cancellationToken) is { } obstacle)
         {
-            throw new ConfigurationException($"{obstacle}. Fix that, and run this again");
+            throw new ConfigurationException($"{obstacle.Reason}. Fix that, and run this again");
         }
     }
 
     /// <summary>As <see cref="UntilAsync"/>, but returns what it was still waiting for.</summary>
-    public async Task<string?> TryUntilAsync(Func<Task<string?>> step, CancellationToken cancellationToken)
+    public async Task<Obstacle?> TryUntilAsync(Func<Task<Obstacle?>> step, CancellationToken cancellationToken)
     {
         var start = time.GetTimestamp();
         while (true)
         {
-            string? obstacle;
+            Obstacle? obstacle;
             try
             {
                 obstacle = await step();
@@ -35,7 +35,7 @@ internal sealed class Waiter(TimeProvider time, TimeSpan timeout)
             catch (ApiException error) when (error.IsConflict || error.IsNotFound)
             {
                 // An object is gone, or a new one has its name. The next look shows which.
-                obstacle = error.Message;
+                obstacle = new(error.Message);
             }
 
             if (obstacle is null || time.GetElapsedTime(start) > timeout)
