@@ -116,6 +116,42 @@ public sealed class UndeleteTests : TwoClusters
     }
 
     [Fact]
+    public async Task What_another_namespace_deletes_does_not_change_a_release()
+    {
+        const string Claims = "annotations: {meta.helm.sh/release-name: web, meta.helm.sh/release-namespace: shop}";
+        await InstallAsync("uninstalled");
+        var uid = await Api.FieldAsync("ConfigMap", "settings", "metadata", "uid");
+        await Api.DeleteAsync("ConfigMap", "settings");
+        await Api.DeleteAsync("ClusterRole", "reader");
+        await Api.DeleteAsync("Secret", "sh.helm.release.v1.web.v2");
+        await Api.ApplyAsync("Namespace", "other");
+        (string Name, string Metadata)[] planted =
+        [
+            ("record", $"labels: {{owner: helm, name: web, version: '9', status: uninstalled}}, {Claims}"),
+            ("settings", Claims),
+            ("owned", $"ownerReferences: [{{apiVersion: v1, kind: ConfigMap, name: settings, uid: {uid}}}]"),
+        ];
+        foreach (var (name, metadata) in planted)
+        {
+            await Api.ApplyAsync("ConfigMap", $"other/{name}", $"metadata: {{{metadata}}}");
+            await Api.DeleteAsync("ConfigMap", $"other/{name}");
+        }
+
+        var deletion = await new TrashSelection(Api.Client, TimeProvider.System).FindAsync(
+            new("release", "web", "shop"),
+            _ => { },
+            Stop
+        );
+
+        Assert.Equal(
+            ["/reader", "shop/settings", "shop/sh.helm.release.v1.web.v2"],
+            deletion
+                .Objects.Select(item => $"{item.Document.Metadata.Namespace}/{item.Document.Metadata.Name}")
+                .Order(StringComparer.Ordinal)
+        );
+    }
+
+    [Fact]
     public async Task A_release_returns_deployed_and_without_what_its_upgrades_had_removed()
     {
         await Api.ApplyAsync("ConfigMap", "dropped", InRelease);

@@ -65,7 +65,10 @@ internal sealed class ImportItem(ResourceInfo resource, ApiDocument source)
         get
         {
             var name = IsHelmRecord ? source.Metadata.GetLabel("name") : Annotation("meta.helm.sh/release-name");
-            return name is null ? null : (Annotation("meta.helm.sh/release-namespace") ?? Namespace, name);
+
+            // Helm reads records only where they are stored. Anyone can write an annotation that names another place.
+            var home = IsHelmRecord ? Namespace : Annotation("meta.helm.sh/release-namespace") ?? Namespace;
+            return name is null ? null : (home, name);
         }
     }
 

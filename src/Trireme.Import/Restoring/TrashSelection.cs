@@ -212,8 +212,14 @@ public sealed class TrashSelection(IApiClient client, TimeProvider time)
         (entry.Document.Kind == "CustomResourceDefinition" ? entry.Document.Metadata.Name : entry.Document.Metadata.Uid)
         ?? "";
 
+    // A reference to an owner in another namespace is void, and any tenant can write one.
+    private static bool AreInDifferentNamespaces(ApiDocument one, ApiDocument other) =>
+        (one.Metadata.Namespace, other.Metadata.Namespace) is ({ Length: > 0 } first, { Length: > 0 } second)
+        && first != second;
+
     private static bool Follows(TrashEntry entry, TrashEntry cause) =>
         entry.Revision > cause.Revision
+        && !AreInDifferentNamespaces(entry.Document, cause.Document)
         && CausesOf(entry)
             .Any(id =>
                 id == cause.Document.Metadata.Uid
@@ -264,6 +270,7 @@ public sealed class TrashSelection(IApiClient client, TimeProvider time)
     {
         bool IsRecord(ApiDocument document) =>
             document.Metadata.GetLabel("owner") == "helm" && document.Metadata.GetLabel("name") == query.Name;
+        static bool IsStoredRecord(TrashEntry entry) => new ImportItem(entry.Resource, entry.Document).IsHelmRecord;
         var members = trash
             .Entries.Where(entry =>
                 new ImportItem(entry.Resource, entry.Document).Release is var (home, name)
@@ -271,7 +278,13 @@ public sealed class TrashSelection(IApiClient client, TimeProvider time)
                 && (query.Namespace ?? home) == home
             )
             .ToList();
-        var homes = members
+
+        // An object can name any namespace as its release's. That counts only if nothing else is known.
+        var atHome = members.FindAll(entry =>
+            new ImportItem(entry.Resource, entry.Document) is var item
+            && (item.Namespace.Length == 0 || item.Namespace == item.Release!.Value.Namespace)
+        );
+        var homes = (atHome.Count > 0 ? atHome : members)
             .Select(entry => new ImportItem(entry.Resource, entry.Document).Release!.Value.Namespace)
             .Distinct()
             .ToList();
@@ -283,9 +296,8 @@ public sealed class TrashSelection(IApiClient client, TimeProvider time)
                 $"The release {query.Name} was deleted in {string.Join(" and ", homes)}: pass --namespace"
             ),
         };
-        var uninstalled = members.FindLast(entry =>
-            IsRecord(entry.Document) && HelmRecord.IsUninstalled(entry.Document)
-        );
+        members.RemoveAll(entry => new ImportItem(entry.Resource, entry.Document).Release!.Value.Namespace != space);
+        var uninstalled = members.FindLast(entry => IsStoredRecord(entry) && HelmRecord.IsUninstalled(entry.Document));
         var last = uninstalled is null
             ? (await _reader.ListAsync(Secret.Resource, space, "owner=helm", cancellationToken))
                 .Where(IsRecord)
@@ -298,15 +310,18 @@ public sealed class TrashSelection(IApiClient client, TimeProvider time)
             );
         }
 
-        var manifest = new HelmRecord(last)
-            .Manifest.Select(document => (document.Kind, document.Metadata.Name))
-            .ToHashSet();
+        var manifest = new HelmRecord(last).Manifest.ToLookup(
+            document => (document.Kind, document.Metadata.Name),
+            document => document.Metadata.Namespace is { Length: > 0 } own ? own : space
+        );
+        bool IsInManifest(ApiDocument document) =>
+            manifest[(document.Kind, document.Metadata.Name)]
+                .Any(home => document.Metadata.Namespace is null or "" || document.Metadata.Namespace == home);
         var roots = members
             .Where(entry =>
-                IsRecord(entry.Document)
+                IsStoredRecord(entry)
                     ? (entry.Deleted - uninstalled?.Deleted)?.Duration() < s_sameCommand
-                    : manifest.Contains((entry.Document.Kind, entry.Document.Metadata.Name))
-                        && !(entry.Deleted > uninstalled?.Deleted + s_sameCommand)
+                    : IsInManifest(entry.Document) && !(entry.Deleted > uninstalled?.Deleted + s_sameCommand)
             )
             .GroupBy(entry => (entry.Document.Kind, entry.Document.Metadata.Namespace, entry.Document.Metadata.Name))
             .SelectMany(same => same.Where(entry => entry.Document.Metadata.Uid == same.Last().Document.Metadata.Uid))
