@@ -35,6 +35,9 @@ public static class ClusterDefaults
     /// <summary>In <c>kube-system</c>: of the replica that writes the statuses of Ingresses and Gateways.</summary>
     public const string IngressLease = "trireme-ingress";
 
+    /// <summary>The source of the ingress's Events. The API server refuses it from anyone else.</summary>
+    public const string IngressEventSource = "trireme-ingress";
+
     /// <summary>In <c>kube-system</c>, and followed by a namespace's name: of the ConfigMap that records which hosts its Ingresses have.</summary>
     public const string IngressHostsPrefix = "trireme-ingress-hosts.";
 

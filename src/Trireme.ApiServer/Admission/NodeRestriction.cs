@@ -14,6 +14,9 @@ internal sealed class NodeRestriction(ResourceLookup lookup) : IAdmissionPlugin
     /// <summary>What a node may say of a claim that it has mounted: how large the volume is, and how resizing it goes.</summary>
     private static readonly string[] s_claimStatus = ["capacity", "conditions", "allocatedResources", "allocatedResourceStatuses"];
 
+    /// <summary>The control plane's records in a Node. They delay evacuations and drains of other nodes.</summary>
+    private static readonly string[] s_reservedAnnotations = [NodeEvacuation.Annotation, FailoverAnnotations.CordonedFor];
+
     /// <inheritdoc/>
     public string Name => "NodeRestriction";
 
@@ -130,6 +133,11 @@ internal sealed class NodeRestriction(ResourceLookup lookup) : IAdmissionPlugin
 
         // The garbage collector deletes what has an owner that is gone: the node would register again with taints and labels of its choice (CVE-2025-5187).
         Demand(request, IsSame(obj.Metadata.OwnerReferences, old?.Metadata.OwnerReferences), $"node \"{node}\" is not allowed to modify ownerReferences");
+
+        foreach (var name in s_reservedAnnotations)
+        {
+            Demand(request, obj.Metadata.GetAnnotation(name) == old?.Metadata.GetAnnotation(name), $"node \"{node}\" is not allowed to modify the annotation {name}");
+        }
 
         // Other machines route these ranges to it.
         Demand(

@@ -41,6 +41,7 @@ internal static class PluginTable
             new PodResizeValidator(lookup),
             new NodeRestriction(lookup),
             new IngressRestriction(),
+            new IngressEventRestriction(),
             new FailoverAnnotationValidator(),
             new RouteWarnings(reader),
             new DnsSettingsValidator(reader),

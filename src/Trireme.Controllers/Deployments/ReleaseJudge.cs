@@ -36,7 +36,10 @@ internal sealed class ReleaseJudge
         (_events, _nodes) = (events, new(context));
         _services = new(context, _nodes);
         _restart = new(context.TimeProvider.GetUtcNow(), "the controller manager restarted");
-        var options = new ListOptions { FieldSelector = $"reason={FailoverAnnotations.ReleaseFailing}" };
+        var options = new ListOptions
+        {
+            FieldSelector = $"source={ClusterDefaults.IngressEventSource},reason={FailoverAnnotations.ReleaseFailing}",
+        };
         _complaints = context.Informers.Filtered<Event>(null, options).Indexer;
         context
             .Informers.For<Deployment>()

@@ -31,7 +31,8 @@ internal sealed class RouteDiagnosis
         _diagnosis = new PodDiagnosis(context.Informers);
         _pods = context.Informers.For<Pod>().Indexer;
         _services = context.Informers.For<Service>().Indexer;
-        _events = context.Informers.Filtered<Event>(null, new ListOptions { FieldSelector = "source=trireme-ingress" });
+        var options = new ListOptions { FieldSelector = $"source={ClusterDefaults.IngressEventSource}" };
+        _events = context.Informers.Filtered<Event>(null, options);
         _events.AddEventHandler(ResourceEventHandler.When<Event>(IsVerdict, changed));
     }
 

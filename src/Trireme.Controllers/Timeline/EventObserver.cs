@@ -1,3 +1,4 @@
+using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Timeline;
 using Trireme.Client;
@@ -133,7 +134,7 @@ internal sealed class EventObserver(Observations observations, WorkloadLookup wo
     }
 
     private static TimelineSubject? FailingService(Event e) =>
-        e.Reason == "RouteFailing"
+        e is { Reason: "RouteFailing", Source.Component: ClusterDefaults.IngressEventSource }
         && EntryText.Truncate(e.Message).Split(' ', '/') is [.., "Service", var space, var name, "fail"]
             ? new("Service", space, name)
             : null;

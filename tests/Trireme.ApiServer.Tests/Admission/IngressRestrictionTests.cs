@@ -23,6 +23,30 @@ public sealed class IngressRestrictionTests
         (await api.DeleteAsync(Maps + "/orders")).Demand(403);
     }
 
+    [Theory]
+    [InlineData("/api/v1", """ "involvedObject":{"namespace":"default"},"source":{"component":"WHO"} """)]
+    [InlineData("/api/v1", """ "involvedObject":{"namespace":"default"},"reportingComponent":"WHO" """)]
+    [InlineData("/apis/events.k8s.io/v1", """ "regarding":{"namespace":"default"},"reportingController":"WHO","reportingInstance":"i","eventTime":"2027-01-01T00:00:00.000000Z","action":"a","type":"Warning" """)]
+    public async Task Only_the_ingress_writes_events_in_its_name(string version, string fields)
+    {
+        var events = $"{version}/namespaces/default/events";
+        string Event(string name, string who) => $$"""{"metadata":{"name":"{{name}}"},"reason":"ReleaseFailing",{{fields.Replace("WHO", who, StringComparison.Ordinal)}} }""";
+        await using var api = await new RegistryHarness().WithNamespaceAsync();
+        api.Allows = question => question.Verb != "impersonate";
+        api.User = new UserInfo(ClusterIdentities.Ingress);
+        (await api.PostAsync(events, Event("real", "trireme-ingress"))).Demand(201);
+
+        foreach (var user in new UserInfo[] { new("tenant"), new("system:node:a", UserInfo.NodesGroup) })
+        {
+            api.User = user;
+            (await api.PostAsync(events, Event("forged", "trireme-ingress"))).Demand(403);
+            (await api.MergeAsync("/api/v1/namespaces/default/events/real", """{"message":"changed"}""")).Demand(403);
+        }
+
+        (await api.PostAsync(events, Event("own", "kubelet"))).Demand(201);
+        (await api.DeleteAsync(events + "/real")).Demand(200);
+    }
+
     [Fact]
     public async Task The_ingress_writes_only_the_Secrets_of_automatic_HTTPS()
     {

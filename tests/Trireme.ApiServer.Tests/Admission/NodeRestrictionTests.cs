@@ -71,6 +71,25 @@ public sealed class NodeRestrictionTests
     }
 
     [Theory]
+    [InlineData("trireme.dev/last-evacuation")]
+    [InlineData("trireme.dev/cordoned-for")]
+    public async Task A_node_neither_writes_nor_removes_the_records_that_hold_up_other_nodes(string name)
+    {
+        await using var api = await WithNodeAsync();
+        string With(string value) => $$"""{"metadata":{"annotations":{"{{name}}":{{value}} } } }""";
+        (await api.MergeAsync(Nodes + "/a", With("\"x\""))).Demand(403);
+        (await api.MergeAsync(Nodes + "/a/status", With("\"x\""))).Demand(403);
+        api.User = Node("b");
+        (await api.PostAsync(Nodes, $$"""{"metadata":{"name":"b","annotations":{"{{name}}":"x"} } }""")).Demand(403);
+        api.User = new UserInfo("system:kube-controller-manager");
+        (await api.MergeAsync(Nodes + "/a", With("\"x\""))).Demand(200);
+
+        api.User = Node("a");
+        (await api.MergeAsync(Nodes + "/a", With("null"))).Demand(403);
+        (await api.MergeAsync(Nodes + "/a/status", """{"metadata":{"annotations":{"other":"y"}}}""")).Demand(200);
+    }
+
+    [Theory]
     [InlineData("""{"metadata":{"name":"b","ownerReferences":[{"apiVersion":"v1","kind":"Namespace","name":"gone","uid":"u"}]}}""")]
     [InlineData("""{"metadata":{"name":"b","labels":{"node-restriction.kubernetes.io/trusted":"yes"}}}""")]
     [InlineData("""{"metadata":{"name":"b","labels":{"node-role.kubernetes.io/control-plane":""}}}""")]

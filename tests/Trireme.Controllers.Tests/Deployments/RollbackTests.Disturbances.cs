@@ -41,6 +41,20 @@ public sealed partial class RollbackTests
         Assert.Null(RolledBack);
     }
 
+    [Fact]
+    public async Task A_complaint_counts_only_from_the_ingress()
+    {
+        await ServeWellAsync();
+
+        for (var round = 0; round < 4; round++)
+        {
+            Complain(source: "kubelet");
+            await StaysForAsync(30);
+        }
+
+        Assert.Null(RolledBack);
+    }
+
     [Theory]
     [InlineData(Objects.Ns, 7)]
     [InlineData("databases", 4)]
@@ -321,7 +335,7 @@ public sealed partial class RollbackTests
         await (cause.StartsWith("node", StringComparison.Ordinal) ? SeedAsync(node) : SeedAsync(database));
     }
 
-    private void Complain() =>
+    private void Complain(string source = "trireme-ingress") =>
         _harness.Api.Seed(
             new Event
             {
@@ -331,6 +345,7 @@ public sealed partial class RollbackTests
                     Namespace = Objects.Ns,
                     Uid = WebPods.First(pod => ImageOf(pod) != Good).Metadata.Uid,
                 },
+                Source = new() { Component = source },
                 Reason = FailoverAnnotations.ReleaseFailing,
                 Message = "half of the requests fail",
                 LastTimestamp = _harness.Time.GetUtcNow(),

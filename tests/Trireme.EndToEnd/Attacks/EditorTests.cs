@@ -7,6 +7,10 @@ namespace Trireme.EndToEnd.Attacks;
 /// <summary>A tenant with the right to edit one namespace, in which PodSecurity is <c>restricted</c>. He gets no further.</summary>
 public class EditorTests(LabFixture lab)
 {
+    internal static string EventFrom(string source, string space) => $$"""
+        {"apiVersion":"v1","kind":"Event","metadata":{"generateName":"forged-"},"reason":"ReleaseFailing","source":{"component":"{{source}}"},"involvedObject":{"namespace":"{{space}}"} }
+        """;
+
     [Fact]
     public async Task He_reaches_nothing_outside_his_namespace()
     {
@@ -15,6 +19,8 @@ public class EditorTests(LabFixture lab)
         var editor = tenant.Api;
         (await editor.GetAsync(Tenant.Home + "/pods")).Succeeded();
         (await editor.GetAsync("/api/v1/secrets")).WasRefused();
+        (await editor.PostAsync(Tenant.Home + "/events", EventFrom("own", Tenant.Name))).Succeeded();
+        (await editor.PostAsync(Tenant.Home + "/events", EventFrom("trireme-ingress", Tenant.Name))).WasRefused();
         (await editor.GetAsync("/api/v1/namespaces/kube-system/secrets")).WasRefused();
         (await editor.PostAsync("/api/v1/namespaces/kube-system/pods", tenant.Pod("p", "true"))).WasRefused();
         (await editor.PatchAsync(Tenant.Home, """{"metadata":{"labels":{"pod-security.kubernetes.io/enforce":"privileged"}}}""")).WasRefused();

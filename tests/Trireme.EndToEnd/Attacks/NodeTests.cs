@@ -85,6 +85,9 @@ public class NodeTests(LabFixture lab)
         (await node.PatchAsync("/api/v1/nodes/server-3", """{"metadata":{"ownerReferences":[{"apiVersion":"v1","kind":"ConfigMap","name":"gone","uid":"11111111-1111-1111-1111-111111111111"}]}}""")).WasRefused();
         (await node.PatchAsync("/api/v1/nodes/server-3", """{"metadata":{"labels":{"node-restriction.kubernetes.io/team":"x"}}}""")).WasRefused();
         (await node.PatchAsync("/api/v1/nodes/server-3", """{"spec":{"taints":[{"key":"mine","effect":"NoSchedule"}]}}""")).WasRefused();
+        (await node.PatchAsync("/api/v1/nodes/server-3/status", """{"metadata":{"annotations":{"trireme.dev/last-evacuation":"x"}}}""")).WasRefused();
+        (await node.PostAsync("/api/v1/namespaces/default/events", EditorTests.EventFrom("kubelet", "default"))).Succeeded();
+        (await node.PostAsync("/api/v1/namespaces/default/events", EditorTests.EventFrom("trireme-ingress", "default"))).WasRefused();
         (await node.PatchAsync("/api/v1/nodes/server-3", """{"spec":{"podCIDR":"0.0.0.0/1"}}""")).WasRefused();
         (await node.PostAsync("/api/v1/nodes", """{"apiVersion":"v1","kind":"Node","metadata":{"name":"evil"},"spec":{"podCIDR":"10.0.0.0/24 via 1.2.3.4\nnetns add x"}}""")).WasRefused();
     }
