@@ -103,6 +103,11 @@ groups:
         labels: {severity: warning}
         annotations:
           description: "A disk of replicated storage is at least 70% full. Run 'trireme notifications status'."
+      - alert: TriremeJobFailed
+        expr: max(trireme_alert_firing{alert="TriremeJobFailed"}) == 1
+        labels: {severity: warning}
+        annotations:
+          description: "A Job, or the last run of a CronJob, has failed. Run 'trireme notifications status'."
       - alert: TriremeVolumeFilling
         expr: max(trireme_alert_firing{alert="TriremeVolumeFilling"}) == 1
         labels: {severity: warning}

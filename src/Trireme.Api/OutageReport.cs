@@ -23,6 +23,7 @@ public enum OutageKind
     VolumeBackupFailed,
     CertificateFailing,
     ManyOutages,
+    JobFailed,
 }
 
 /// <summary>A lasting problem, with everything that follows from it.</summary>

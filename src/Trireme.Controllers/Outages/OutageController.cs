@@ -21,11 +21,15 @@ internal sealed class OutageController : Controller
     private readonly NodeDiagnosis _nodes;
     private readonly StorageDiagnosis _storage;
     private readonly RouteDiagnosis _routes;
+    private readonly JobDiagnosis _jobs;
     private readonly PodWarnings _warnings;
     private readonly ISharedInformer<Pod> _pods;
     private readonly ISharedInformer<Namespace> _namespaces;
     private readonly ISharedInformer<ConfigMap> _published;
     private OutageTracker? _tracker;
+
+    // Failed Jobs can stay for weeks, and must not take the places of applications that are down.
+    private OutageTracker? _jobTracker;
 
     public OutageController(ControllerContext context)
         : base("outage-controller", context, workers: 1)
@@ -44,6 +48,7 @@ internal sealed class OutageController : Controller
         _nodes = new(context, Wake);
         _storage = new(context, Wake);
         _routes = new(context, Wake);
+        _jobs = new(context, Wake);
         _warnings = new(context, Wake);
     }
 
@@ -56,7 +61,16 @@ internal sealed class OutageController : Controller
     )
     {
         var stored = _published.Indexer.Get(OutageReport.Namespace, OutageReport.Name);
-        _tracker ??= new OutageTracker(Time, OutageReport.Of(stored)?.Outages ?? []);
+        if (_tracker is null || _jobTracker is null)
+        {
+            var inherited = (OutageReport.Of(stored)?.Outages ?? []).ToLookup(outage =>
+                outage.Alert == Outage.AlertOf(OutageKind.JobFailed)
+            );
+            _tracker = new(Time, inherited[false]);
+            _jobTracker = new(Time, inherited[true]) { Overflow = OutageKind.JobFailed };
+            _jobs.Inherit(inherited[true]);
+        }
+
         Symptom[] symptoms =
         [
             .. _nodes.Symptoms(),
@@ -75,9 +89,11 @@ internal sealed class OutageController : Controller
                     Dependents = [.. symptom.Dependents.Where(IsWanted)],
                 }
             );
+        var failedJobs = _jobs.Symptoms().Where(symptom => IsWanted(symptom.Subject));
+        var inMaintenance = _nodes.InMaintenance();
         var json = new OutageReport(
             Context.Options.Election.Identity,
-            _tracker.Update(wanted, _nodes.InMaintenance())
+            [.. _tracker.Update(wanted, inMaintenance), .. _jobTracker.Update(failedJobs, inMaintenance)]
         ).ToJson();
         if (json != stored?.Data?.GetValueOrDefault(OutageReport.Key))
         {
@@ -95,7 +111,7 @@ internal sealed class OutageController : Controller
         }
 
         // No event says that the storage report has gone stale.
-        return new ReconcileResult(_tracker.IsIdle ? null : Interval).Or(
+        return new ReconcileResult(_tracker.IsIdle && _jobTracker.IsIdle ? null : Interval).Or(
             _storage.HasReport ? StorageReport.MaxAge + s_interval : null
         );
     }

@@ -52,12 +52,12 @@ internal static class OutageText
     }
 
     /// <summary>One outage for all that exceed the limits. It names the newest.</summary>
-    public static Outage Summarize(IEnumerable<SymptomHistory> heads, DateTimeOffset since)
+    public static Outage Summarize(OutageKind kind, IEnumerable<SymptomHistory> heads, DateTimeOffset since)
     {
         var cluster = Subject.Part("Cluster");
         var subjects = heads.OrderBy(head => head.Age).Select(head => head.Latest.Subject).ToList();
         var description = Sentence("More has failed than is reported separately", subjects) + cluster.NextStep;
-        return new(Outage.AlertOf(OutageKind.ManyOutages), cluster.ToString(), description, since, Names(subjects));
+        return new(Outage.AlertOf(kind), cluster.ToString(), description, since, Names(subjects));
     }
 
     private static string Headline(Symptom symptom)

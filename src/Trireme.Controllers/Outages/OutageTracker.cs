@@ -10,6 +10,9 @@ internal sealed class OutageTracker(TimeProvider time, IEnumerable<Outage> inher
     private const int MaxOpen = 40;
     private const int MaxNewPerWindow = 10;
 
+    // Further places for nodes, storage and namespaces that have none, so that one namespace cannot take all.
+    private const int Reserve = 10;
+
     private static readonly TimeSpan s_window = TimeSpan.FromMinutes(10);
 
     // After a longer gap this process was stalled, and its caches may be behind.
@@ -19,9 +22,12 @@ internal sealed class OutageTracker(TimeProvider time, IEnumerable<Outage> inher
     private static readonly TimeSpan s_minWatched = TimeSpan.FromSeconds(30);
 
     private readonly Dictionary<(OutageKind, Subject, string?), SymptomHistory> _histories = [];
-    private readonly List<long> _openedAt = [];
+    private readonly List<(long Time, string Namespace)> _openedAt = [];
     private Outage[] _open = [.. inherited];
     private long? _updatedAt;
+
+    /// <summary>The alert that counts what exceeds the limits.</summary>
+    public OutageKind Overflow { get; init; } = OutageKind.ManyOutages;
 
     /// <summary>Whether time alone can change nothing.</summary>
     public bool IsIdle => _histories.Count == 0;
@@ -34,11 +40,18 @@ internal sealed class OutageTracker(TimeProvider time, IEnumerable<Outage> inher
             symptoms.Select(s => IsPlanned(s, inMaintenance) ? s with { IsExpected = true } : s),
             inMaintenance.Count > 0
         );
-        _openedAt.RemoveAll(opened => time.GetElapsedTime(opened) >= s_window);
+        _openedAt.RemoveAll(opened => time.GetElapsedTime(opened.Time) >= s_window);
         var room = Math.Min(MaxNewPerWindow - _openedAt.Count, MaxOpen - _open.Length);
         List<Outage> outages = [];
         List<SymptomHistory> summarized = [];
-        foreach (var group in GroupByCause())
+        var groups = GroupByCause().ToList();
+        var reported = _open.Select(outage => outage.Subject).ToHashSet();
+        var served = groups
+            .Where(group => reported.Contains(group.Key.ToString()))
+            .Select(group => group.Key.Namespace)
+            .Concat(_openedAt.Select(opened => opened.Namespace))
+            .ToHashSet();
+        foreach (var group in groups)
         {
             var subject = group.Key.ToString();
             var open = Array.Find(_open, outage => outage.Subject == subject);
@@ -62,7 +75,8 @@ internal sealed class OutageTracker(TimeProvider time, IEnumerable<Outage> inher
 
             if (!Continues(head, open))
             {
-                head.IsSummarized |= room <= 0;
+                var mayUseReserve = group.Key.Namespace.Length == 0 || !served.Contains(group.Key.Namespace);
+                head.IsSummarized |= room + (mayUseReserve ? Reserve : 0) <= 0;
                 if (head.IsSummarized)
                 {
                     summarized.Add(head);
@@ -70,7 +84,8 @@ internal sealed class OutageTracker(TimeProvider time, IEnumerable<Outage> inher
                 }
 
                 room--;
-                _openedAt.Add(time.GetTimestamp());
+                served.Add(group.Key.Namespace);
+                _openedAt.Add((time.GetTimestamp(), group.Key.Namespace));
             }
 
             outages.Add(OutageText.Describe(group.Key, head, [.. group], open?.Since ?? time.GetUtcNow() - head.Age));
@@ -78,8 +93,9 @@ internal sealed class OutageTracker(TimeProvider time, IEnumerable<Outage> inher
 
         if (summarized.Count > 0)
         {
-            var open = Array.Find(_open, outage => outage.Alert == Outage.AlertOf(OutageKind.ManyOutages));
-            outages.Add(OutageText.Summarize(summarized, open?.Since ?? time.GetUtcNow()));
+            var summary = OutageText.Summarize(Overflow, summarized, time.GetUtcNow());
+            var open = Array.Find(_open, outage => (outage.Alert, outage.Subject) == (summary.Alert, summary.Subject));
+            outages.Add(summary with { Since = open?.Since ?? summary.Since });
         }
 
         return _open = [.. outages];

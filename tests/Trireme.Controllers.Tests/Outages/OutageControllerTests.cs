@@ -1,6 +1,7 @@
 using Trireme.Api;
 using Trireme.Api.Models;
 using Trireme.Api.Models.Apps.V1;
+using Trireme.Api.Models.Batch.V1;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Storage.V1;
 using Trireme.Api.Volumes;
@@ -17,6 +18,12 @@ public sealed class OutageControllerTests : IAsyncDisposable
     private Action? _refreshStorage;
 
     private static Dictionary<string, Quantity> Size => new() { ["storage"] = "1Gi" };
+
+    private static PodTemplateSpec JobPod =>
+        new()
+        {
+            Spec = new() { RestartPolicy = "Never", Containers = [new() { Name = "run", Image = "run" }] },
+        };
 
     private Outage[]? Outages =>
         OutageReport.Of(_harness.Api.Peek<ConfigMap>(OutageReport.Namespace, OutageReport.Name))?.Outages;
@@ -293,6 +300,85 @@ public sealed class OutageControllerTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task A_failed_job_is_reported_unless_a_later_run_has_succeeded()
+    {
+        SeedRun("migrate", null, minutesAgo: 1);
+        SeedRun("old", null, minutesAgo: 25 * 60);
+        SeedRun("monthly-1", SeedCronJob("monthly"), minutesAgo: 20 * 24 * 60);
+        SeedRun("paused-1", SeedCronJob("paused", cronJob => cronJob.Spec!.Suspend = true), minutesAgo: 1);
+        var recovered = SeedCronJob("recovered");
+        SeedRun("recovered-1", recovered, minutesAgo: 9);
+        SeedRun("recovered-2", recovered, minutesAgo: 4, hasFailed: false);
+        var tidy = SeedCronJob("tidy", cronJob =>
+            cronJob.Status = new() { LastSuccessfulTime = _harness.Time.GetUtcNow() }
+        );
+        SeedRun("tidy-1", tidy, minutesAgo: 9);
+
+        await ExpectAsync("JobFailed CronJob default/monthly", "JobFailed Job default/migrate");
+
+        Assert.Equal(
+            "CronJob default/monthly: its Job monthly-1 has failed: BackoffLimitExceeded. Run 'kubectl -n default describe cronjob monthly'.",
+            Outages![0].Description
+        );
+    }
+
+    [Fact]
+    public async Task Failed_jobs_take_no_place_of_an_application_and_raise_no_critical_alert()
+    {
+        SeedApplication("web", 0, pod => Wait(pod, "CrashLoopBackOff"));
+        for (var number = 10; number < 30; number++)
+        {
+            SeedRun($"run-{number}", null, minutesAgo: 5);
+        }
+
+        await ExpectAsync([
+            "WorkloadUnavailable Deployment default/web",
+            .. Enumerable.Range(10, 10).Select(number => $"JobFailed Job default/run-{number}"),
+            "JobFailed Cluster",
+        ]);
+    }
+
+    [Fact]
+    public async Task A_new_leader_continues_the_alert_of_a_job_that_is_gone()
+    {
+        SeedCronJob("nightly", cronJob => cronJob.Spec!.FailedJobsHistoryLimit = 0);
+        var outage = new Outage("TriremeJobFailed", "CronJob default/nightly", "", _harness.Time.GetUtcNow(), []);
+        Seed(
+            new ConfigMap
+            {
+                Metadata = new() { Namespace = OutageReport.Namespace, Name = OutageReport.Name },
+                Data = new() { [OutageReport.Key] = new OutageReport("former", [outage]).ToJson() },
+            }
+        );
+
+        await ExpectAsync("JobFailed CronJob default/nightly");
+    }
+
+    [Fact]
+    public async Task A_failure_outlives_a_job_that_is_removed_automatically()
+    {
+        var nightly = SeedCronJob("nightly", cronJob => cronJob.Spec!.FailedJobsHistoryLimit = 0);
+        SeedRun("nightly-1", nightly, minutesAgo: 1);
+        Seed(new Namespace { Metadata = new() { Name = Objects.Ns } });
+        SeedRun("seen", null, minutesAgo: 1);
+        _harness.Add(context => new OutageController(context));
+        await _harness.StartAsync();
+        await UntilAsync(2);
+
+        _harness.Api.Remove<Job>(Objects.Ns, "nightly-1");
+        _harness.Api.Remove<Job>(Objects.Ns, "seen");
+        await UntilAsync(1);
+        await _harness.StaysAsync(
+            () => Outages is [{ Subject: "CronJob default/nightly" }],
+            TimeSpan.FromMinutes(1),
+            TimeSpan.FromSeconds(5)
+        );
+
+        SeedRun("nightly-2", nightly, minutesAgo: 0, hasFailed: false);
+        await UntilAsync(0);
+    }
+
+    [Fact]
     public async Task References_are_reported_as_plain_names_of_limited_length()
     {
         var owner = OwnerReferences.ToController(Seed(Objects.ReplicaSet(1)));
@@ -488,6 +574,50 @@ public sealed class OutageControllerTests : IAsyncDisposable
         var pod = Objects.Pod(name, ready: false, labels: new() { ["app"] = name });
         pod.Metadata.OwnerReferences = [OwnerReferences.ToController(Seed(set))];
         Seed(pod, changePod);
+    }
+
+    private CronJob SeedCronJob(string name, Action<CronJob>? change = null) =>
+        Seed(
+            new CronJob
+            {
+                Metadata = new()
+                {
+                    Namespace = Objects.Ns,
+                    Name = name,
+                    CreationTimestamp = _harness.Time.GetUtcNow().AddDays(-100),
+                },
+                Spec = new()
+                {
+                    Schedule = "@daily",
+                    JobTemplate = new() { Spec = new() { Template = JobPod } },
+                },
+            },
+            change
+        );
+
+    private void SeedRun(string name, CronJob? owner, int minutesAgo, bool hasFailed = true)
+    {
+        var ended = _harness.Time.GetUtcNow().AddMinutes(-minutesAgo);
+        var failed = new JobCondition
+        {
+            Type = "Failed",
+            Status = "True",
+            Reason = "BackoffLimitExceeded",
+            LastTransitionTime = ended,
+        };
+        Seed(
+            new Job
+            {
+                Metadata = new()
+                {
+                    Namespace = Objects.Ns,
+                    Name = name,
+                    OwnerReferences = owner is null ? null : [OwnerReferences.ToController(owner)],
+                },
+                Spec = new() { TtlSecondsAfterFinished = 100 * 86400, Template = JobPod },
+                Status = hasFailed ? new() { Conditions = [failed] } : new() { CompletionTime = ended },
+            }
+        );
     }
 
     private void SeedRoute(string name)

@@ -112,6 +112,24 @@ public sealed class OutageTrackerTests
     }
 
     [Fact]
+    public void A_storm_in_one_namespace_leaves_places_for_others_and_for_nodes()
+    {
+        var storm = Enumerable.Range(0, 100).Select(number => Down($"app-{number}")).ToArray();
+        var others = Enumerable
+            .Range(10, 30)
+            .Select(number => new Subject("Deployment", $"team-{number}", "web"))
+            .Select(subject => new Symptom(subject, s_web.Cause, s_web.Kind))
+            .ToArray();
+        Pass(130, storm);
+
+        Pass(130, [.. storm, others[0], s_node]);
+        Assert.Equal(["Node n1", "Deployment team-10/web"], _started.Skip(11));
+
+        Pass(130, [.. storm, .. others, s_node]);
+        Assert.Equal(21, _started.Count);
+    }
+
+    [Fact]
     public void A_new_leader_continues_outages_and_their_delays()
     {
         var web = s_web with { Since = _time.GetUtcNow() };
