@@ -6,6 +6,12 @@ public sealed partial record MachineConfig
     /// <summary>URL that receives notifications. It may contain a credential.</summary>
     public string? NotifyWebhook { get; init; }
 
+    /// <summary>The service behind <see cref="NotifyWebhook"/>, where its host does not tell.</summary>
+    public string? NotifyFormat { get; init; }
+
+    /// <summary>A <see cref="MailUrl"/>. It may contain a credential.</summary>
+    public string? NotifyEmail { get; init; }
+
     /// <summary>Base URLs of Alertmanagers, comma-separated. They may contain credentials.</summary>
     public string? NotifyAlertmanager { get; init; }
 
@@ -37,6 +43,32 @@ public sealed partial record MachineConfig
             )
             {
                 Syntax = ReceiverUrl(),
+                IsSecret = true,
+                ServersOnly = true,
+            },
+            new(
+                "notifyFormat",
+                Scope.Cluster,
+                "The service behind notifyWebhook; by default it is recognized by its host",
+                c => c.NotifyFormat,
+                (c, v) => c with { NotifyFormat = v }
+            )
+            {
+                Syntax = SettingSyntax.OneOf("auto", "generic", "slack", "discord", "teams", "ntfy", "telegram"),
+                ServersOnly = true,
+            },
+            new(
+                "notifyEmail",
+                Scope.Cluster,
+                "smtp:// or smtps:// URL of a mail server, with the sender and the recipients of notifications",
+                c => c.NotifyEmail,
+                (c, v) => c with { NotifyEmail = v }
+            )
+            {
+                Syntax = new(MailUrl.Form, text => MailUrl.Parse(text) is not null)
+                {
+                    Pattern = @"\s*[Ss][Mm][Tt][Pp][Ss]?://[^\n]+\s*",
+                },
                 IsSecret = true,
                 ServersOnly = true,
             },

@@ -32,11 +32,20 @@ public partial class OutgoingCallRulesTests
     /// <summary>Cluster traffic uses no proxy. ConnectionPool takes one only from a user's kubeconfig.</summary>
     [Theory]
     [InlineData(@"\bUseProxy = (?!false)", "ConnectionPool.cs", "OutboundProxy.cs")]
-    [InlineData(@"[pP]roxy\b[^;]*\.Configure\(", "IssuerKeys.cs", "Receiver.cs", "S3Target.cs")]
+    [InlineData(@"[pP]roxy\b[^;]*\.Configure\(", "HttpChannel.cs", "IssuerKeys.cs", "S3Target.cs")]
     [InlineData(@"[pP]roxy\b[^;]*\.Variables\(", "MachineComponents.cs", "SupervisorHost.FloatingIp.cs")]
     [InlineData(@"ClientWebSocket|DefaultProxy|WebRequest\b|AddHttpClient|AmazonS3Client", "S3Client.cs")]
     public void Only_clients_of_outside_services_can_use_a_proxy(string pattern, params string[] allowed) =>
         Assert.Equal(allowed, FilesWhere(text => Regex.IsMatch(text, pattern)));
+
+    /// <summary>PatternTests tries the generated patterns. Those that are made at run time need a limit.</summary>
+    [Fact]
+    public void Patterns_that_are_made_at_run_time_are_linear_or_have_a_timeout()
+    {
+        string[] allowed = ["RewriteReader.cs"]; // copies the options of a pattern that is linear
+
+        Assert.Equal(allowed, FilesWhere(UnlimitedPattern().IsMatch));
+    }
 
     private static string[] FilesWhere(Func<string, bool> matches) =>
         [
@@ -46,6 +55,11 @@ public partial class OutgoingCallRulesTests
                 .Select(file => Path.GetFileName(file))
                 .Order(StringComparer.Ordinal),
         ];
+
+    [GeneratedRegex(
+        @"(new Regex|(?<![.\w])Regex\.(IsMatch|Match|Matches|Replace|Split|Count))\((?![^;]*(NonBacktracking|TimeSpan|Timeout))"
+    )]
+    private static partial Regex UnlimitedPattern();
 
     [GeneratedRegex(@"\bProcess\.Start\(|\b(Process)?StartInfo\b")]
     private static partial Regex ProcessStart();

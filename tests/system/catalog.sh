@@ -27,6 +27,7 @@ incidents          30 lab python3 ceph-osd | The causes of public reports are re
 kernel-volumes     60 lab amd64 debian-12 busybox ceph-osd qemu-system-x86_64 | A guest's kernel mounts nfs, rbd and ceph
 large-store        30 binary etcd curl jq openssl | etcd and an API server restart with 2 GB of objects, in 8 GB of memory
 monitoring         45 lab curl python3 prometheus promtool prometheus-alertmanager | Scrapes work; alerts fire and resolve
+notifications       5 binary curl jq openssl python3 ntfy mailpit | A test alert reaches ntfy, and a mail server with TLS and a login
 overload           20 lab h2load | A flood of writes gets 429s, and no leader or node is lost
 rented             45 lab curl python3 ceph-osd mmdebstrap ssh openssl rpmbuild | A cluster works without layer 2, behind a floating IP
 replacements       30 lab busybox | Standard paths, DNS settings, and switching built-in networking off and on
@@ -72,6 +73,7 @@ run_guests-debian-13() { SUITE=trixie "$system/guests-test" "$binary" "$lab"; }
 run_guests-upgrade() { old=$(binary_of e0803c72); PREVIOUS=$old "$system/guests-test" "$binary" "$lab" boot create shops upgrade power_cut; }
 run_import() { "$system/import-test" "$binary" "$(dirname "$(type -P kube-apiserver)")"; }
 run_large-store() { TRIREME=$binary "$system/large-store"; }
+run_notifications() { "$system/notifications-test" "$binary"; }
 run_overload() { bench/overload "$binary"; }
 run_rented() { "$system/rented-test" "$binary" "$lab"; }
 run_replacements() { "$system/replacements-test" "$binary" "$lab" paths balancer network dns; }
@@ -129,7 +131,9 @@ run_storage-lifecycle() {
 }
 
 run_storage-planted() {
-  planted() { bench/storage faults --fault PlantedNoBlocklist --binary "$binary" 2>&1 | tee -a /dev/fd/3; }
+  # Only the quick build has the switch.
+  TRIREME_BUILD=jit eng/publish --if-outdated
+  planted() { bench/storage faults --fault PlantedNoBlocklist --binary "$PWD/artifacts/trireme/trireme" 2>&1 | tee -a /dev/fd/3; }
   refused 'two writers' planted 3>&1
 }
 

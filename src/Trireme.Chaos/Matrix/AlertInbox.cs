@@ -33,10 +33,10 @@ internal sealed class AlertInbox(SituationContext context)
     {
         var config = MachineConfig.TryLoad(context.DirectoryOf(context.Servers[0]));
         var hasWebhook = config?.NotifyWebhook?.EndsWith(UrlPath, StringComparison.Ordinal) == false;
-        if (hasWebhook || config?.NotifyAlertmanager is not null)
+        if (hasWebhook || (config?.NotifyAlertmanager ?? config?.NotifyEmail ?? config?.NotifyFormat) is not null)
         {
             throw new LabException(
-                "the matrix receives the lab's notifications: unset notifyWebhook and notifyAlertmanager"
+                "the matrix receives the lab's notifications: unset notifyWebhook, notifyFormat, notifyEmail and notifyAlertmanager"
             );
         }
     }

@@ -16,7 +16,7 @@ internal static class AlertPayload
     public static string ForAlertmanager(Delivery item) =>
         $"[{Describe(item, item.Time + (item.Alert.Name == TestName ? s_testLifetime : s_lifetime))}]";
 
-    public static string ForWebhook(Delivery item)
+    public static ApiObject ForWebhook(Delivery item)
     {
         var key = $"{item.Cluster}/{item.Alert.Key}";
         var alert = Describe(item, DateTimeOffset.MinValue);
@@ -33,18 +33,19 @@ internal static class AlertPayload
             { "commonAnnotations", Annotations(item) },
             { "alerts", new ApiArray([alert]) },
             { "text", Text(item) },
-        }.ToString();
+        };
     }
+
+    public static string Title(Delivery item) => $"[{Status(item.IsResolved)}] {item.Alert.Name} in {item.Cluster}";
+
+    public static string? Detail(Delivery item) => item.IsResolved ? item.Alert.Subject : item.Alert.Description;
+
+    public static string PlainText(Delivery item) => Title(item) + (Detail(item) is { } detail ? $": {detail}" : "");
 
     private static string Status(bool isResolved) => isResolved ? "resolved" : "firing";
 
     // Slack and Mattermost show this field.
-    private static string Text(Delivery item)
-    {
-        var detail = item.IsResolved ? item.Alert.Subject : item.Alert.Description;
-        return $"[{Status(item.IsResolved)}] {item.Alert.Name} in {item.Cluster}"
-            + (detail is null ? "" : ": " + EscapeForChat(detail));
-    }
+    private static string Text(Delivery item) => EscapeForChat(PlainText(item));
 
     // Both read angle brackets as links and mentions. A zero-width space breaks Mattermost's @name and [link](url).
     private static string EscapeForChat(string text) =>

@@ -36,7 +36,8 @@ internal sealed class Heartbeat(TimeProvider time, ILogger logger)
         }
 
         (_attemptedAt, _lastFacts) = (time.GetTimestamp(), facts);
-        var error = await receiver.PingAsync(time, cancellationToken);
+        var receipt = await receiver.TestAsync(time, cancellationToken);
+        var error = receipt.IsAccepted ? null : receipt.Detail;
         if (error is not null && error != Error)
         {
             logger.LogWarning("Failed to notify {Receiver}, will retry: {Error}", receiver.Name, error);

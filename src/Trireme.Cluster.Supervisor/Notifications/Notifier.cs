@@ -97,8 +97,8 @@ internal sealed class Notifier(MachineDirectory directory, TimeProvider time, IL
         }
         else if (due.Count > 0 && _finished is not null && !IsBackingOff(state))
         {
-            var errors = await Task.WhenAll(due.Select(item => receiver.SendAsync(item, time, cancellationToken)));
-            foreach (var item in due.Where((_, index) => errors[index] is null))
+            var receipts = await Task.WhenAll(due.Select(item => receiver.SendAsync(item, time, cancellationToken)));
+            foreach (var item in due.Where((_, index) => receipts[index].IsAccepted))
             {
                 if (delivered.GetValueOrDefault(item.Alert.Key)?.IsResolved != item.IsResolved)
                 {
@@ -114,8 +114,10 @@ internal sealed class Notifier(MachineDirectory directory, TimeProvider time, IL
                 delivered[item.Alert.Key] = item;
             }
 
-            var error = errors.FirstOrDefault(text => text is not null);
-            state = state with { Failures = error is null ? 0 : state.Failures + 1, LastError = error };
+            // A receiver that limits its rate takes a few alerts at a time. The rest must not wait ever longer.
+            var error = receipts.FirstOrDefault(receipt => !receipt.IsAccepted)?.Detail;
+            var earlierFailures = receipts.Any(receipt => receipt.IsAccepted) ? 0 : state.Failures;
+            state = state with { Failures = error is null ? 0 : earlierFailures + 1, LastError = error };
             if (error is not null)
             {
                 _failedAt[receiver.Id] = time.GetTimestamp();
@@ -133,6 +135,10 @@ internal sealed class Notifier(MachineDirectory directory, TimeProvider time, IL
 
     private static bool HasSpread(Alert? alert, Delivery last) =>
         alert?.Failing?.Except(last.Alert.Failing ?? []).Any() == true;
+
+    // After a rollback no server would ever report it as gone.
+    private static bool IsOfLaterRelease(Alert alert) =>
+        alert.Name.StartsWith("Trireme", StringComparison.Ordinal) && !AlertRules.Names.Contains(alert.Name);
 
     private bool IsBackingOff(ReceiverState state) =>
         state.Failures > 0
@@ -162,7 +168,10 @@ internal sealed class Notifier(MachineDirectory directory, TimeProvider time, IL
             }
             else if (
                 alert is null
-                && servers.Any(server => server.Clear.Contains(key) || server.Clear.Contains(last.Alert.Name))
+                && (
+                    IsOfLaterRelease(last.Alert)
+                    || servers.Any(server => server.Clear.Contains(key) || server.Clear.Contains(last.Alert.Name))
+                )
             )
             {
                 yield return new Delivery(last.Alert, last.Cluster, true, sequence, now);

@@ -25,8 +25,11 @@ public sealed record NotifierState(
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public string? HeartbeatError { get; init; }
 
-    /// <summary>Only in the form that is saved and exchanged: the state including alerts with a subject.</summary>
-    /// <remarks>0.3.0 must not see those. It would confuse them, and repeat them forever after a rollback.</remarks>
+    /// <summary>Only in the form that is saved and exchanged: the state including the alerts of later releases.</summary>
+    /// <remarks>
+    /// 0.3.0 reads the outer state, without alerts that have a subject, and 0.4.0 the next, without failed Jobs. They
+    /// would repeat those forever after a rollback.
+    /// </remarks>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public NotifierState? Complete { get; init; }
 
@@ -78,24 +81,35 @@ public sealed record NotifierState(
     internal static NotifierState Parse(string json)
     {
         var state = MachineClient.Parse(json, NotificationsJson.Default.NotifierState);
-        return state.Complete ?? state with { IsLegacy = true };
+        return state.Complete?.Complete ?? state.Complete ?? state with { IsLegacy = true };
     }
 
     internal string ToJson()
     {
-        var receivers = Receivers.Select(receiver =>
+        var jobFailed = Api.Outage.AlertOf(Api.OutageKind.JobFailed);
+        var hasJobs = Receivers
+            .SelectMany(receiver => receiver.Delivered, (_, sent) => sent.Alert)
+            .Concat(Firing)
+            .Any(alert => alert.Name == jobFailed);
+        var inner = hasJobs ? Around(this, alert => alert.Name != jobFailed) : this;
+        var outer = Around(inner, alert => alert.Subject is null);
+        return JsonSerializer.Serialize(outer, NotificationsJson.Default.NotifierState);
+    }
+
+    private static NotifierState Around(NotifierState state, Predicate<Alert> isKnown)
+    {
+        var receivers = state.Receivers.Select(receiver =>
             receiver with
             {
-                Delivered = Array.FindAll(receiver.Delivered, sent => sent.Alert.Subject is null),
+                Delivered = Array.FindAll(receiver.Delivered, sent => isKnown(sent.Alert)),
             }
         );
-        var compatible = this with
+        return state with
         {
-            Firing = Array.FindAll(Firing, alert => alert.Subject is null),
+            Firing = Array.FindAll(state.Firing, isKnown),
             Receivers = [.. receivers],
-            Complete = this,
+            Complete = state,
         };
-        return JsonSerializer.Serialize(compatible, NotificationsJson.Default.NotifierState);
     }
 }
 

@@ -12,10 +12,14 @@ namespace Trireme.Commands;
 internal static class NotificationsCommand
 {
     private const string NoReceiver =
-        "No receiver is configured: set notifyWebhook or notifyAlertmanager with 'trireme config set'";
+        "No receiver is configured: set notifyWebhook, notifyEmail or notifyAlertmanager with 'trireme config set'";
 
     public static Command Create() =>
-        new("notifications", "Test and inspect notifications to a webhook or Alertmanager") { Test(), Status() };
+        new("notifications", "Test and inspect notifications to a webhook, a mailbox or Alertmanager")
+        {
+            Test(),
+            Status(),
+        };
 
     private static Command Test()
     {
@@ -28,26 +32,20 @@ internal static class NotificationsCommand
             var (receivers, heartbeat) = (Receiver.Of(config), Receiver.HeartbeatOf(config));
             var result =
                 receivers.Count > 0 || heartbeat is not null ? ExitCode.Done : throw new PhaseException(NoReceiver);
-            foreach (var receiver in receivers)
+            foreach (var receiver in receivers.Append(heartbeat).OfType<Receiver>())
             {
-                if (await receiver.TestAsync(MachineClock.Time, cancellationToken) is { } error)
+                var receipt = await receiver.TestAsync(MachineClock.Time, cancellationToken);
+                if (receipt.IsAccepted)
                 {
-                    result = CommandFailure.Report($"Failed to notify {receiver.Name}: {error}");
+                    Console.WriteLine(
+                        $"Sent {(receiver == heartbeat ? "a request" : "a test alert")} to {receiver.Name}."
+                    );
+                    Console.WriteLine($"  It answered {receipt.Detail}");
                 }
                 else
                 {
-                    Console.WriteLine($"Sent a test alert to {receiver.Name}.");
+                    result = CommandFailure.Report($"Failed to notify {receiver.Name}: {receipt.Detail}");
                 }
-            }
-
-            if (heartbeat is not null)
-            {
-                if (await heartbeat.PingAsync(MachineClock.Time, cancellationToken) is { } error)
-                {
-                    return CommandFailure.Report($"Failed to notify {heartbeat.Name}: {error}");
-                }
-
-                Console.WriteLine($"Sent a request to {heartbeat.Name}.");
             }
 
             return result;

@@ -90,6 +90,13 @@ internal static class UpgradeCommand
                 Console.WriteLine($"[backups] {loss}");
             }
 
+            if (former.Version.Own < new Version(0, 5) && (context.Config.NotifyEmail ?? context.Config.NotifyFormat) is not null)
+            {
+                Console.WriteLine(
+                    $"[notifications] Release {former.Version.Own} ignores notifyEmail and notifyFormat, so alerts may reach nobody, and 'config state' shows their values. "
+                    + "Run 'trireme notifications test' afterwards");
+            }
+
             // An upgrade to a former version is one all the same, and that version knows best what it needs.
             await UpgradeSource.HandOverAsync(context.Directory, shelf.PathOf(former.Hash), ["upgrade", "apply", "--replace", "--data-dir", context.Directory.Root], cancellationToken);
             return ExitCode.Done;

@@ -147,7 +147,7 @@ public sealed class NotifierTests : IAsyncLifetime
     {
         var alert = _alerts[0] with { Description = "<!here> @all &#64;all [x](y)" };
 
-        var body = ApiNode.Parse(AlertPayload.ForWebhook(new Delivery(alert, "c", false, 1, _time.Start)));
+        var body = AlertPayload.ForWebhook(new Delivery(alert, "c", false, 1, _time.Start));
 
         Assert.Equal("[firing] X in c: &lt;!here> @\u200Ball &amp;#64;all [x]\u200B(y)", body["text"]!.AsString());
         Assert.Equal(alert.Description, body["commonAnnotations"]!["description"]!.AsString());
@@ -168,6 +168,24 @@ public sealed class NotifierTests : IAsyncLifetime
         var asOlderReads = MachineClient.Parse(_servers['b'].Published, NotificationsJson.Default.NotifierState);
         Assert.Equal("Old", Assert.Single(asOlderReads.Firing).Name);
         Assert.Empty(asOlderReads.Receivers[0].Delivered);
+    }
+
+    [Fact]
+    public async Task The_previous_release_never_sees_a_failed_job_and_an_alert_of_a_later_one_is_resolved()
+    {
+        var alert = _alerts[0] with { Subject = "Job a/b" };
+        _alerts = [alert with { Name = "TriremeJobFailed" }, alert with { Name = "TriremeOfLaterRelease" }];
+        await RunAsync("a", seeing: "a");
+        var asOlderReads = MachineClient
+            .Parse(_servers['a'].Published, NotificationsJson.Default.NotifierState)
+            .Complete!;
+        Assert.Equal("TriremeOfLaterRelease", Assert.Single(asOlderReads.Receivers[0].Delivered).Alert.Name);
+
+        _servers.Clear();
+        await RunAsync("a", seeing: null);
+
+        Assert.Equal("a firing, a firing, a resolved", Sent);
+        Assert.Equal(2, _servers['a'].State!.Receivers[0].Delivered.Length);
     }
 
     [Theory]

@@ -37,6 +37,7 @@ public sealed class SupportBundleTests
                 HttpsProxy = $"http://user:{Plant("proxyword")}@proxy.invalid:3128",
                 NotifyWebhook = $"https://hooks.invalid/services/{Plant("hookpathword")}?k={Plant("queryword")}",
                 NotifyHeartbeat = $"https://ping.invalid/{Plant("pingpathword")}",
+                NotifyEmail = $"smtp://user:{Plant("mailword")}@mail.invalid?from=a@b&to=c@d",
                 NotifyToken = Plant("bearerword"),
             }
         );
