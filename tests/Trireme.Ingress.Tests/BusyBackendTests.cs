@@ -42,7 +42,7 @@ public sealed class BusyBackendTests
         var address = (IPEndPoint)listener.LocalEndpoint;
         using var earlier = new TcpClient();
         await earlier.ConnectAsync(address, Rig.Token);
-        await using var proxy = await ScriptedProxy.StartAsync("", forcesYarp: true, busyBackend: address);
+        await using var proxy = await ScriptedProxy.StartAsync("", busyBackend: address);
 
         var answer = proxy.Visitor.AskAsync("POST /");
 
@@ -69,7 +69,7 @@ public sealed class BusyBackendTests
     [InlineData("close", true, 502)]
     public async Task The_client_gets_the_refusal_of_an_unread_upload(string script, bool isReused, int status)
     {
-        await using var proxy = await ScriptedProxy.StartAsync(script, forcesYarp: true);
+        await using var proxy = await ScriptedProxy.StartAsync(script);
         if (isReused)
         {
             Assert.Equal("/echo", await proxy.Visitor.AskAsync("/echo"));

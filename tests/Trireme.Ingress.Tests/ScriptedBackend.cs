@@ -19,6 +19,9 @@ internal sealed class ScriptedBackend(string script) : IDisposable
     /// <summary>Ends a <c>wait</c> step.</summary>
     public SemaphoreSlim Proceed { get; } = new(0);
 
+    /// <summary>The step that was completed last.</summary>
+    public string? LastStep { get; private set; }
+
     public int Closed => Volatile.Read(ref _closed);
 
     public IPEndPoint Start()
@@ -65,6 +68,8 @@ internal sealed class ScriptedBackend(string script) : IDisposable
                 {
                     case "close" or "reset":
                         socket.LingerState = new LingerOption(step == "reset", 0);
+                        socket.Close();
+                        LastStep = step;
                         return;
                     case "wait":
                         await Proceed.WaitAsync(_stop.Token);
@@ -74,6 +79,7 @@ internal sealed class ScriptedBackend(string script) : IDisposable
                         break;
                     default:
                         await reader.BaseStream.WriteAsync(Encoding.Latin1.GetBytes(step), _stop.Token);
+                        LastStep = step;
                         break;
                 }
             }

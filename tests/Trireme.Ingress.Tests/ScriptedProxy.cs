@@ -58,11 +58,8 @@ internal sealed class ScriptedProxy : IAsyncDisposable
 
     public int Connects { get; private set; }
 
-    public bool HasUsedYarp => Connects > 0;
-
     public static async Task<ScriptedProxy> StartAsync(
         string script,
-        bool forcesYarp,
         TimeSpan? idleTimeout = null,
         RetryPolicy? retry = null,
         IPEndPoint? busyBackend = null
@@ -71,7 +68,7 @@ internal sealed class ScriptedProxy : IAsyncDisposable
         var proxy = new ScriptedProxy(script, busyBackend);
         var upstream = new Upstream("n/a", TimeProvider.System, new Random(0), new IngressSwitches());
         upstream.Set([proxy.Target], []);
-        var backend = new Backend(upstream, IsHttp2: false) { Handler = forcesYarp ? proxy._handler : null };
+        var backend = new Backend(upstream, IsHttp2: false);
         var rule = new Rule(proxy._meter, [backend], new Dice(0)) { IdleTimeout = idleTimeout, Retry = retry };
         var hosts = new HostTable<RouteMatch[]>();
         hosts.Add("", [RouteMatch.OfPrefix(rule, new RequestPath("/", "/"))]);

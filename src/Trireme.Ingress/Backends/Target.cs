@@ -4,7 +4,6 @@ using System.Security.Cryptography;
 using System.Text;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Component.Reachability;
-using Trireme.Ingress.Http1;
 
 namespace Trireme.Ingress.Backends;
 
@@ -30,7 +29,6 @@ internal sealed class Target(IPEndPoint address, IPEndPoint dialed, VerdictFile 
     private volatile bool _isDown;
     private volatile bool _isSilent;
     private volatile bool _isProbing;
-    private ConnectionPool? _pool;
     private long _heard = time.GetTimestamp();
     private long _timedOut;
     private int _waiting;
@@ -47,9 +45,6 @@ internal sealed class Target(IPEndPoint address, IPEndPoint dialed, VerdictFile 
 
     /// <summary>Stands for it in a session cookie.</summary>
     public string Id => field ??= Convert.ToHexStringLower(SHA256.HashData(Encoding.ASCII.GetBytes(Name)), 0, 16);
-
-    /// <summary>The connections of the requests that bypass YARP.</summary>
-    public ConnectionPool Pool => _pool ?? LazyInitializer.EnsureInitialized(ref _pool, () => new(async token => (NetworkStream)await ConnectAsync(token), time));
 
     /// <summary>Whether the last connection got no answer at all.</summary>
     public bool IsSilent => _isSilent;

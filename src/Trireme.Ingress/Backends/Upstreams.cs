@@ -15,7 +15,7 @@ namespace Trireme.Ingress.Backends;
 internal sealed class Upstreams : IDisposable
 {
     /// <summary>The default limit of response headers.</summary>
-    public const int HeaderKiB = ReadBuffer.MaxBytes >> 10;
+    public const int HeaderKiB = 64;
 
     private const int MaxTargets = 2000;
     private const int ProbesPerRound = 256;

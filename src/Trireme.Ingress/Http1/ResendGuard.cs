@@ -23,6 +23,8 @@ internal sealed class ResendGuard(Stream stream, Socket socket) : UnseekableStre
 
     public override bool CanWrite => true;
 
+    private static ReadOnlySpan<byte> CloseHeader => "Connection: close\r\n"u8;
+
     /// <summary>Guards what the calling async method sends from here on, which must have no body.</summary>
     public static void Enable() => s_isGuarded.Value = true;
 
@@ -30,9 +32,11 @@ internal sealed class ResendGuard(Stream stream, Socket socket) : UnseekableStre
     public override async ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default)
     {
         int count;
+        var mayInsert = !_hasAnswered && buffer.Length > 2 * CloseHeader.Length;
         try
         {
-            count = await stream.ReadAsync(buffer, cancellationToken);
+            count = await stream.ReadAsync(mayInsert ? buffer[..^CloseHeader.Length] : buffer, cancellationToken);
+            count = mayInsert ? AnnounceCloseOfHttp10(buffer.Span, count) : count;
         }
         catch (IOException e) when (IsStale(e))
         {
@@ -98,6 +102,22 @@ internal sealed class ResendGuard(Stream stream, Socket socket) : UnseekableStre
         }
 
         base.Dispose(disposing);
+    }
+
+    // An HTTP/1.0 server closes after its answer without saying so. .NET's client would send the next request into
+    // that close, and it could not be told from one that the backend has read.
+    private static int AnnounceCloseOfHttp10(Span<byte> buffer, int count)
+    {
+        var answer = buffer[..count];
+        var headers = answer.IndexOf((byte)'\n') + 1;
+        if (headers == 0 || !answer.StartsWith("HTTP/1.0 "u8))
+        {
+            return count;
+        }
+
+        answer[headers..].CopyTo(buffer[(headers + CloseHeader.Length)..]);
+        CloseHeader.CopyTo(buffer[headers..]);
+        return count + CloseHeader.Length;
     }
 
     private bool IsRefusedUpload(IOException error)

@@ -124,7 +124,7 @@ internal sealed class Exchange(Door door, IPAddress? peer, string host) : HttpTr
     }
 
     /// <summary>Applies the rule to a backend's response, whose status and headers have been copied.</summary>
-    public void AcceptResponse(HttpContext http)
+    private void AcceptResponse(HttpContext http)
     {
         IsStreaming = http.Response.ContentLength is null or > SmallResponseBytes;
 

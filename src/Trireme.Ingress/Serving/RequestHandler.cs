@@ -275,9 +275,7 @@ internal sealed class RequestHandler(HttpMessageHandler backends, RouteMeter unr
     }
 
     private ValueTask<ForwarderError> SendAsync(HttpContext http, Exchange exchange, Tries tries, ForwarderRequestConfig config, CancellationToken deadline) =>
-        !tries.HasBody && !IsUpgrade(http.Request) && DirectForwarder.TryFormat(http.Request, exchange) is { } request
-            ? DirectForwarder.SendAsync(http, exchange, request, tries, config.ActivityTimeout.GetValueOrDefault(), deadline)
-            : _forwarder.Value.SendAsync(http, exchange.Target!.Origin, tries, config, exchange, deadline);
+        _forwarder.Value.SendAsync(http, exchange.Target!.Origin, tries, config, exchange, deadline);
 
     private async ValueTask<int> ForwardAsync(HttpContext http, Exchange exchange, long began)
     {

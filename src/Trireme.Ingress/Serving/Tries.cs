@@ -11,7 +11,7 @@ namespace Trireme.Ingress.Serving;
 /// What was not connected goes to another target, whatever it is. What a backend may have seen is sent again if the rule asks for it and all of its body is still here.
 /// Without such a rule, only a GET, HEAD or OPTIONS is repeated, within a budget, and only with evidence that the replica is at fault: these requests can have effects too.
 /// </remarks>
-internal sealed class Tries(HttpMessageHandler handler, Exchange exchange, TimeProvider time) : HttpMessageInvoker(handler, disposeHandler: false), IRequestSender
+internal sealed class Tries(HttpMessageHandler handler, Exchange exchange, TimeProvider time) : HttpMessageInvoker(handler, disposeHandler: false)
 {
     private const int MaxUnconnected = 3;
     private const int MaxUnasked = 2;
@@ -21,7 +21,6 @@ internal sealed class Tries(HttpMessageHandler handler, Exchange exchange, TimeP
     // A process that exits may close its connections before its listener.
     private static readonly TimeSpan s_exitPause = TimeSpan.FromMilliseconds(50);
 
-    private HttpRequestMessage? _request;
     private HttpResponseMessage? _response;
     private bool _isFinished;
     private bool _hasReconnected;
@@ -71,27 +70,6 @@ internal sealed class Tries(HttpMessageHandler handler, Exchange exchange, TimeP
             ResendGuard.Enable();
         }
 
-        _request = request;
-        await RunAsync(this, cancellationToken);
-        return _response!;
-    }
-
-    async ValueTask<int> IRequestSender.SendAsync(Target target, CancellationToken cancellationToken)
-    {
-        if (exchange.Tries > 1)
-        {
-            _request!.RequestUri = exchange.UrlAt(target, exchange.Backend!);
-        }
-
-        _response = await base.SendAsync(_request!, cancellationToken);
-        return (int)_response.StatusCode;
-    }
-
-    void IRequestSender.Discard() => _response!.Dispose();
-
-    /// <summary>Returns when the sender holds the response for the client.</summary>
-    public async ValueTask RunAsync(IRequestSender sender, CancellationToken cancellationToken)
-    {
         var rule = exchange.Match!.Rule;
         var isRepeatable = !HasBody || Body is not null;
         var unconnected = 0;
@@ -103,13 +81,24 @@ internal sealed class Tries(HttpMessageHandler handler, Exchange exchange, TimeP
             using (var timeout = rule.BackendTimeout is { } limit ? new CancellationTokenSource(limit, time) : null)
             using (var either = timeout is null ? null : CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancellationToken))
             {
-                exchange.Tries++;
+                if (++exchange.Tries > 1)
+                {
+                    request.RequestUri = exchange.UrlAt(target, exchange.Backend!);
+                }
+
                 HasTimedOut = false;
                 target.Begin();
                 Outliers.Begin(exchange, target);
                 try
                 {
-                    var status = await sender.SendAsync(target, either?.Token ?? cancellationToken);
+                    _response = await base.SendAsync(request, either?.Token ?? cancellationToken);
+                    var status = (int)_response.StatusCode;
+                    if (status == StatusCodes.Status101SwitchingProtocols && !request.Headers.NonValidated.Contains("Upgrade"))
+                    {
+                        _response.Dispose();
+                        throw new HttpRequestException(HttpRequestError.InvalidResponse, "The backend switched protocols unasked");
+                    }
+
                     target.Answered();
                     RecordStatus(status);
                     if (!isRepeatable || !ShouldRetry(status, target))
@@ -121,11 +110,11 @@ internal sealed class Tries(HttpMessageHandler handler, Exchange exchange, TimeP
                         }
 
                         HasResponse = true;
-                        return;
+                        return _response;
                     }
 
                     Outliers.End(exchange, Outcome.Unknown);
-                    sender.Discard();
+                    _response.Dispose();
                     cause = RetryCause.ErrorResponse;
                 }
                 catch (HttpRequestException e) when (e.InnerException is StaleConnectionException && MayReconnect)

@@ -2,14 +2,13 @@ using System.Net;
 using System.Net.Sockets;
 using System.Text;
 using Microsoft.Net.Http.Headers;
-using Trireme.Ingress.Http1;
 using Trireme.Ingress.Routing;
 using Trireme.TestKit;
 
 namespace Trireme.Ingress.Tests;
 
-/// <summary>Compares the direct path with YARP.</summary>
-public sealed class DirectForwarderTests
+/// <summary>What clients get from backends that bend or break HTTP/1.1. It shows when an update of YARP or .NET changes that.</summary>
+public sealed class ForwardingTests
 {
     private const string Ok = "HTTP/1.1 200 OK\r\n";
     private const string Sized = "Content-Length: 2\r\n\r\nhi";
@@ -50,7 +49,6 @@ public sealed class DirectForwarderTests
         ["304"] = new("HTTP/1.1 304 Not Modified\r\nContent-Length: 2\r\n\r\n", "304"),
         ["own reason"] = new("HTTP/1.1 503 Back soon\r\n" + Sized, "503 hi"),
         ["no reason"] = new("HTTP/1.1 200\r\n" + Sized),
-        ["HTTP/1.0 kept alive"] = new("HTTP/1.0 200 OK\r\nConnection: Keep-Alive\r\n" + Sized),
         ["hop-by-hop"] = new(Ok + HopByHop + "Upgrade: a\r\nTE: a\r\n" + Sized),
         ["cookies"] = new(Ok + "Set-Cookie: a=1, b\r\nA: 1\r\nset-cookie: c=2\r\nA: 2\r\nSet-Cookie: d=3\r\n" + Sized),
         ["HSTS"] = new(Ok + "Strict-Transport-Security: a\r\nStrict-Transport-Security: b\r\n" + Sized),
@@ -59,6 +57,14 @@ public sealed class DirectForwarderTests
         ["Latin-1"] = new(Ok + "A: \u00c3\u00a9\u00ff\r\nLocation: /\u00c3\u00a9\r\n" + Sized),
         ["CR and NUL"] = new(Ok + "A: 1\rB: 2\0x\r\n" + Sized),
         ["largest headers"] = new(WithHeadOf(64 << 10)),
+
+        // These are odd, but where they end is defined.
+        ["length and chunks"] = new(Ok + "Content-Length: 1\r\n" + Chunked + Chunks),
+        ["length and coding"] = new(Ok + "Transfer-Encoding: identity\r\n" + Sized),
+        ["chunked twice"] = new(Ok + "Transfer-Encoding: chunked\r\n" + Chunked + Chunks),
+        ["equal lengths"] = new(Ok + "Content-Length: 2\r\n" + Sized, "502"),
+        ["204 with chunks"] = new("HTTP/1.1 204 No Content\r\n" + Chunked, "204"),
+        ["control character"] = new(Ok + "B: 1\r\nA: \u0001\r\n" + Sized, "502"),
     };
 
     private static readonly Dictionary<string, Case> s_final = new()
@@ -66,11 +72,8 @@ public sealed class DirectForwarderTests
         ["ends with the connection"] = new(Ok + "\r\nhi|close"),
         ["Connection: close"] = new(Ok + "Connection: a, Close\r\n" + Sized),
         ["HTTP/1.0"] = new("HTTP/1.0 200 OK\r\n" + Sized),
+        ["HTTP/1.0 kept alive"] = new("HTTP/1.0 200 OK\r\nConnection: Keep-Alive\r\n" + Sized),
         ["HTTP/1.0 with chunks"] = new("HTTP/1.0 200 OK\r\nConnection: keep-alive\r\n" + Chunked + Chunks),
-        ["length and chunks"] = new(Ok + "Content-Length: 1\r\n" + Chunked + Chunks),
-        ["length and coding"] = new(Ok + "Transfer-Encoding: identity\r\n" + Sized),
-        ["chunked twice"] = new(Ok + "Transfer-Encoding: chunked\r\n" + Chunked + Chunks),
-        ["equal lengths"] = new(Ok + "Content-Length: 2\r\n" + Sized, "502"),
         ["conflicting lengths"] = new(Ok + "Content-Length: 1\r\n" + Sized, "502"),
         ["list of lengths"] = new(Ok + "Content-Length: 2, 2\r\n\r\nhi", "502"),
         ["negative length"] = new(Ok + "Content-Length: -2\r\n\r\nhi", "502"),
@@ -79,7 +82,6 @@ public sealed class DirectForwarderTests
         ["surplus after chunks"] = new(Ok + Chunked + Chunks + Ok + Sized),
         ["HEAD with a body"] = new(Ok + Sized, "200", "HEAD"),
         ["304 with a body"] = new("HTTP/1.1 304 Not Modified\r\n" + Sized, "304"),
-        ["204 with chunks"] = new("HTTP/1.1 204 No Content\r\n" + Chunked, "204"),
         ["no response"] = new("close", "502"),
         ["reset"] = new("reset", "502"),
         ["another protocol"] = new("SSH-2.0-OpenSSH\r\n", "502"),
@@ -87,7 +89,6 @@ public sealed class DirectForwarderTests
         ["CR in the reason"] = new("HTTP/1.1 200 O\rA: 1\r\n" + Sized, "502"),
         ["no colon"] = new(Ok + "A\r\n" + Sized, "502"),
         ["invalid name"] = new(Ok + "A B: 1\r\n" + Sized, "502"),
-        ["control character"] = new(Ok + "B: 1\r\nA: \u0001\r\n" + Sized, "502"),
         ["oversized headers"] = new(WithHeadOf((64 << 10) + 1), "502"),
         ["endless header"] = new(Ok + "A: " + s_large, "502"),
         ["endless interim"] = new(string.Concat(Enumerable.Repeat("HTTP/1.1 100 Continue\r\n\r\n", 3000)), "502"),
@@ -104,77 +105,46 @@ public sealed class DirectForwarderTests
 
     public static MatrixTheoryData<string, bool> Responses => new(s_reusable.Keys.Concat(s_final.Keys), [false, true]);
 
-    public static TheoryData<bool> BothPaths => [false, true];
-
     [Theory]
     [MemberData(nameof(Responses))]
-    public async Task Clients_get_the_same_response_and_only_a_clean_connection_is_reused(string name, bool http2)
+    public async Task A_response_reaches_its_own_client_and_no_other(string name, bool http2)
     {
         var (script, expected, method) = s_reusable.GetValueOrDefault(name) ?? s_final[name];
-        await using var yarp = await ScriptedProxy.StartAsync(script, forcesYarp: true);
-        await using var direct = await ScriptedProxy.StartAsync(script, forcesYarp: false);
+        await using var proxy = await ScriptedProxy.StartAsync(script);
 
-        var seen = await direct.ObserveAsync(method + " /", http2);
+        Assert.Equal(expected, (await proxy.ObserveAsync(method + " /", http2)).Summary);
 
-        var reference = await yarp.ObserveAsync(method + " /", http2);
-        Assert.Equal((expected, expected), (reference.Summary, seen.Summary));
-        Assert.Equal(reference.Details, seen.Details);
-        Assert.Equal(await yarp.LoggedAsync(1), await direct.LoggedAsync(1));
-        Assert.Equal(yarp.Backend.Requests.Count, direct.Backend.Requests.Count);
-        Assert.Equal((true, false), (yarp.HasUsedYarp, direct.HasUsedYarp));
-
-        var last = direct.Backend.Requests.Last().Connection;
-        Assert.Equal(("200 /echo", "OK /  / Content-Length: 5 / "), await direct.ObserveAsync("/echo", http2));
-        Assert.Equal(s_reusable.ContainsKey(name), direct.Backend.Requests.Last().Connection == last);
-    }
-
-    [Fact]
-    public void A_response_may_be_split_anywhere()
-    {
-        foreach (var response in s_reusable.Values.Where(response => response.Script.Length < 1000))
-        {
-            var whole = Parse(response, response.Script.Length);
-            Assert.All(Enumerable.Range(1, response.Script.Length), size => Assert.Equal(whole, Parse(response, size)));
-        }
+        await proxy.LoggedAsync(1);
+        var first = Assert.Single(proxy.Backend.Requests).Connection;
+        Assert.Equal(("200 /echo", "OK /  / Content-Length: 5 / "), await proxy.ObserveAsync("/echo", http2));
+        Assert.Equal(s_reusable.ContainsKey(name), proxy.Backend.Requests.Last().Connection == first);
     }
 
     [Theory]
-    [InlineData("GET /a/../%7Eb%2F?c=%20&d=\" HTTP/1.1\r\nHost: a:81\r\nAccept: a,b;q=1\r\nEmpty:\r\n", true)]
-    [InlineData("GET http://a/b? HTTP/1.1\r\nHost: a\r\nX-Forwarded-For: b\r\nVia: 1.1 c\r\n", true)]
-    [InlineData("HEAD / HTTP/1.0\r\nHost: a\r\nConnection: close\r\n", true)]
-    [InlineData("get / HTTP/1.1\r\nHost: a\r\nExpect: 100-continue\r\n", true)]
-    [InlineData("GET / HTTP/1.1\r\nHost: a\r\n" + HopByHop, true)]
-    [InlineData("GET / HTTP/1.0\r\n", false)]
-    [InlineData("GET / HTTP/1.1\r\nHost: a\r\nCookie: a=1\r\nCookie: b=2\r\n", false)]
-    [InlineData("GET / HTTP/1.1\r\nHost: a\r\nContent-Type: a/b\r\n", false)]
-    [InlineData("GET / HTTP/1.1\r\nHost: a\r\nExpires: 0\r\n", false)]
-    [InlineData("GET / HTTP/1.1\r\nHost: a\r\nA: \u00e9\r\n", false)]
-    [InlineData("GET / HTTP/1.1\r\nHost: a\r\nA(: 1\r\n", false)]
-    [InlineData("GET / HTTP/1.1\r\nHost: a\r\nTE: trailers\r\n", false)]
-    [InlineData("GET / HTTP/1.1\r\nHost: a\r\nConnection: upgrade\r\nUpgrade: websocket\r\n", false)]
-    [InlineData("GET / HTTP/1.1\r\nHost: a\r\n" + Chunked + "0\r\n", false)]
-    [InlineData("DELETE / HTTP/1.1\r\nHost: a\r\n", false)]
-    public async Task Backends_get_the_same_request(string request, bool isPlain)
+    [InlineData("GET /a/../%7Eb%2F?c=%20&d=\" HTTP/1.1\r\nHost: a:81\r\n", "Host: a:81")]
+    [InlineData("GET http://a/b? HTTP/1.1\r\nHost: a\r\n", "GET /b? HTTP/1.1")]
+    [InlineData("get / HTTP/1.1\r\nHost: a\r\n", "GET / HTTP/1.1")]
+    [InlineData("GET / HTTP/1.1\r\nHost: a\r\nCookie: a=1\r\nCookie: b=2\r\n", "Cookie: a=1; b=2")]
+    [InlineData("GET / HTTP/1.1\r\nHost: a\r\nA: \u00e9\r\n", "A: \u00e9")]
+    [InlineData("GET / HTTP/1.1\r\nHost: a\r\nAccept: a,b;q=1\r\n" + HopByHop, "Accept: a,b;q=1")]
+    public async Task Backends_get_the_request_without_the_headers_of_its_connection(string request, string line)
     {
-        Assert.Equal(await ForwardAsync(forcesYarp: true), await ForwardAsync(forcesYarp: false));
+        await using var proxy = await ScriptedProxy.StartAsync(Ok + Sized);
+        using var client = await SendAsync(proxy, request);
+        await proxy.LoggedAsync(1);
 
-        async Task<string> ForwardAsync(bool forcesYarp)
-        {
-            await using var proxy = await ScriptedProxy.StartAsync(Ok + Sized, forcesYarp);
-            using var client = await SendAsync(proxy, request);
-            await proxy.LoggedAsync(1);
-            Assert.Equal(forcesYarp || !isPlain, proxy.HasUsedYarp);
-            var lines = proxy.Backend.Requests.First().Lines.Order(StringComparer.Ordinal);
-            return string.Join('\n', lines).Replace(proxy.Target.Name, "backend", StringComparison.Ordinal);
-        }
+        var lines = Assert.Single(proxy.Backend.Requests).Lines;
+        Assert.Contains(line, lines);
+        Assert.DoesNotContain(lines, sent =>
+            sent.Split(':')[0] is "Connection" or "Keep-Alive" or "Proxy-Authorization"
+        );
     }
 
     // Sporadic 502s: https://github.com/kubernetes/ingress-nginx/issues/3099
-    [Theory]
-    [MemberData(nameof(BothPaths))]
-    public async Task A_request_that_is_unread_when_its_idle_connection_ends_is_sent_again(bool forcesYarp)
+    [Fact]
+    public async Task A_request_that_is_unread_when_its_idle_connection_ends_is_sent_again()
     {
-        await using var proxy = await ScriptedProxy.StartAsync($"{Ok}{Sized}|peek|close", forcesYarp);
+        await using var proxy = await ScriptedProxy.StartAsync($"{Ok}{Sized}|peek|close");
 
         Assert.Equal("hi", await proxy.Visitor.AskAsync("/"));
         Assert.Equal("/echo", await proxy.Visitor.AskAsync("/echo"));
@@ -182,11 +152,10 @@ public sealed class DirectForwarderTests
         Assert.Equal([1, 2], proxy.Backend.Requests.Select(request => request.Connection));
     }
 
-    [Theory]
-    [MemberData(nameof(BothPaths))]
-    public async Task A_backend_that_closes_connections_unannounced_gets_each_request_once(bool forcesYarp)
+    [Fact]
+    public async Task A_backend_that_closes_connections_unannounced_gets_each_request_once()
     {
-        await using var proxy = await ScriptedProxy.StartAsync($"{Ok}{Sized}|close", forcesYarp);
+        await using var proxy = await ScriptedProxy.StartAsync($"{Ok}{Sized}|close");
 
         for (var i = 0; i < 300; i++)
         {
@@ -197,18 +166,12 @@ public sealed class DirectForwarderTests
     }
 
     [Theory]
-    [InlineData(false, null, 2)]
-    [InlineData(true, null, 2)]
-    [InlineData(false, 0, 1)]
-    [InlineData(true, 0, 1)]
-    public async Task A_reset_of_a_reused_connection_is_retried_once_at_most(
-        bool forcesYarp,
-        int? attempts,
-        int arrivals
-    )
+    [InlineData(null, 2)]
+    [InlineData(0, 1)]
+    public async Task A_reset_of_a_reused_connection_is_retried_once_at_most(int? attempts, int arrivals)
     {
         var retry = attempts is { } count ? new RetryPolicy(count, [], TimeSpan.Zero) : null;
-        await using var proxy = await ScriptedProxy.StartAsync("reset", forcesYarp, retry: retry);
+        await using var proxy = await ScriptedProxy.StartAsync("reset", retry: retry);
         await proxy.Visitor.AskAsync("/echo");
         proxy.Backend.Requests.Clear();
 
@@ -222,23 +185,20 @@ public sealed class DirectForwarderTests
     [InlineData("HTTP/1.1 408 Request Timeout\r\n" + Sized)]
     public async Task What_arrives_on_an_idle_connection_is_not_the_next_response(string late)
     {
-        await using var proxy = await ScriptedProxy.StartAsync($"{Ok}{Sized}|wait|{late}", forcesYarp: false);
+        await using var proxy = await ScriptedProxy.StartAsync($"{Ok}{Sized}|wait|{late}");
         Assert.Equal("hi", await proxy.Visitor.AskAsync("/"));
         await proxy.LoggedAsync(1);
-        var idle = await proxy.Target.Pool.TakeAsync(Rig.Token);
         proxy.Backend.Proceed.Release();
-        await Eventually.HoldsAsync(() => idle.Stream.Socket.Poll(0, SelectMode.SelectRead), "it has arrived");
-        proxy.Target.Pool.Return(idle);
+        await Eventually.HoldsAsync(() => proxy.Backend.LastStep == late, "it has been sent");
 
         Assert.Equal("/echo", await proxy.Visitor.AskAsync("/echo"));
         Assert.Equal("status=200 tries=1", await proxy.LoggedAsync(2));
     }
 
-    [Theory]
-    [MemberData(nameof(BothPaths))]
-    public async Task A_stream_is_flushed_as_it_arrives_and_ends_when_the_client_leaves(bool forcesYarp)
+    [Fact]
+    public async Task A_stream_is_flushed_as_it_arrives_and_ends_when_the_client_leaves()
     {
-        await using var proxy = await ScriptedProxy.StartAsync($"{Ok}{Chunked}9\r\none\n|wait|two\n", forcesYarp);
+        await using var proxy = await ScriptedProxy.StartAsync($"{Ok}{Chunked}9\r\none\n|wait|two\n");
         using var deadline = Eventually.Deadline();
         using (var client = await SendAsync(proxy))
         {
@@ -252,11 +212,10 @@ public sealed class DirectForwarderTests
         Assert.Equal("status=200 tries=1", await proxy.LoggedAsync(1));
     }
 
-    [Theory]
-    [MemberData(nameof(BothPaths))]
-    public async Task A_client_that_leaves_before_the_response_closes_the_connection(bool forcesYarp)
+    [Fact]
+    public async Task A_client_that_leaves_before_the_response_closes_the_connection()
     {
-        await using var proxy = await ScriptedProxy.StartAsync("", forcesYarp);
+        await using var proxy = await ScriptedProxy.StartAsync("");
         using (await SendAsync(proxy))
         {
             await Eventually.HoldsAsync(() => !proxy.Backend.Requests.IsEmpty, "the request arrives");
@@ -266,11 +225,10 @@ public sealed class DirectForwarderTests
         Assert.Equal("status=499 tries=1", await proxy.LoggedAsync(1));
     }
 
-    [Theory]
-    [MemberData(nameof(BothPaths))]
-    public async Task A_silent_backend_runs_into_the_idle_timeout(bool forcesYarp)
+    [Fact]
+    public async Task A_silent_backend_runs_into_the_idle_timeout()
     {
-        await using var proxy = await ScriptedProxy.StartAsync("", forcesYarp, TimeSpan.FromMilliseconds(50));
+        await using var proxy = await ScriptedProxy.StartAsync("", TimeSpan.FromMilliseconds(50));
 
         Assert.Equal("504", await proxy.Visitor.AskAsync("/"));
     }
@@ -281,7 +239,7 @@ public sealed class DirectForwarderTests
     public async Task A_retry_reuses_a_connection_only_after_the_whole_error_page(string page, int connection)
     {
         var retry = new RetryPolicy(1, [503], TimeSpan.Zero);
-        await using var proxy = await ScriptedProxy.StartAsync("HTTP/1.1 503 No\r\n" + page, false, retry: retry);
+        await using var proxy = await ScriptedProxy.StartAsync("HTTP/1.1 503 No\r\n" + page, retry: retry);
         using var client = await SendAsync(proxy);
 
         await Eventually.HoldsAsync(() => proxy.Backend.Requests.Count == 2, "the request is repeated");
@@ -291,7 +249,7 @@ public sealed class DirectForwarderTests
     [Fact]
     public async Task An_upgrade_that_nobody_asked_for_is_refused()
     {
-        await using var proxy = await ScriptedProxy.StartAsync("HTTP/1.1 101 Switching\r\n\r\n", forcesYarp: false);
+        await using var proxy = await ScriptedProxy.StartAsync("HTTP/1.1 101 Switching\r\n\r\n");
 
         Assert.Equal("502", await proxy.Visitor.AskAsync("/"));
         await Eventually.HoldsAsync(() => proxy.Backend.Closed == 1, "the backend's connection is closed");
@@ -300,7 +258,7 @@ public sealed class DirectForwarderTests
     [Fact]
     public async Task Concurrent_clients_get_their_own_responses()
     {
-        await using var proxy = await ScriptedProxy.StartAsync("", forcesYarp: false);
+        await using var proxy = await ScriptedProxy.StartAsync("");
 
         await Parallel.ForAsync(0, 2000, new ParallelOptions { MaxDegreeOfParallelism = 32 }, async (i, _) =>
         {
@@ -308,7 +266,7 @@ public sealed class DirectForwarderTests
             Assert.Equal("200 " + path, (await proxy.ObserveAsync(path, http2: i % 2 == 0)).Summary);
         });
 
-        Assert.Equal((2000, false), (proxy.Backend.Requests.Count, proxy.HasUsedYarp));
+        Assert.Equal(2000, proxy.Backend.Requests.Count);
     }
 
     private static string KnownFields() =>
@@ -323,22 +281,6 @@ public sealed class DirectForwarderTests
     private static string Chunk(char[] data) => $"{data.Length:x}\r\n{new string(data)}\r\n";
 
     private static string WithHeadOf(int bytes) => $"{Ok}A: ".PadRight(bytes - Sized.Length, 'a') + "\r\n" + Sized;
-
-    private static string Parse(Case response, int readSize)
-    {
-        var (input, head, content) = (new ReadBuffer(), new ResponseHead(), new StringBuilder());
-        ResponseBody? body = null;
-        foreach (var piece in Encoding.Latin1.GetBytes(response.Script).Chunk(readSize))
-        {
-            piece.CopyTo(input.MakeRoom());
-            input.Commit(piece.Length);
-            body ??= head.TryRead(input) ? new ResponseBody(Framing.Of(head, response.Method == "HEAD")) : null;
-            content.Append(Encoding.Latin1.GetString((body?.Decode(input) ?? default).Span));
-        }
-
-        Assert.Equal((true, 0), (body!.IsComplete, input.Length));
-        return $"{head.Status} {string.Concat(head.Fields)} {content} {string.Concat(body.Trailers ?? [])}";
-    }
 
     private static async Task<TcpClient> SendAsync(ScriptedProxy proxy, string head = "GET / HTTP/1.1\r\nHost: a\r\n")
     {
