@@ -82,8 +82,13 @@ internal sealed class VolumeContext(
         }
     }
 
+#if DEBUG
     // Only a lab's machines have a switchboard.
     private static bool IsBugPlanted() =>
         Environment.GetEnvironmentVariable(Switchboard.Variable) is { Length: > 0 } path
         && File.Exists(path + ".skip-blocklist");
+#else
+    // No file or variable may turn off fencing in a release.
+    private static bool IsBugPlanted() => false;
+#endif
 }
