@@ -265,7 +265,7 @@ public readonly partial struct Quantity : IEquatable<Quantity>, IComparable<Quan
                 && power10 is > -10_000 and < 10_000);
     }
 
-    [GeneratedRegex("^[+-]?[0-9]+(\\.[0-9]*)?[eEinumkKMGTP]*[-+]?[0-9]*\\z", RegexOptions.CultureInvariant)]
+    [GeneratedRegex("^[+-]?(?>[0-9]+(\\.[0-9]*)?)[eEinumkKMGTP]*[-+]?[0-9]*\\z", RegexOptions.CultureInvariant)]
     private static partial Regex Shape();
 
     private (decimal Value, QuantityFormat Format) Parse() =>

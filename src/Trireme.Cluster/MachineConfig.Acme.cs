@@ -72,7 +72,10 @@ public sealed partial record MachineConfig
             : throw new FormatException("each flag must be --NAME or --NAME=VALUE");
 
     private static SettingSyntax Matching(string expected, string pattern) =>
-        new(expected, text => Regex.IsMatch(text, $@"\A{pattern}\z")) { Pattern = pattern };
+        new(expected, text => Regex.IsMatch(text, $@"\A{pattern}\z", RegexOptions.None, TimeSpan.FromSeconds(10)))
+        {
+            Pattern = pattern,
+        };
 
     private static Setting AcmeSetting(
         string key,

@@ -106,7 +106,7 @@ internal abstract partial class TargetWriter(IApiClient client, string manager)
         }
     }
 
-    [GeneratedRegex("""\{.*\}|"(\\.|[^"\\])*"|".*""")]
+    [GeneratedRegex("""\{.*\}|"(\\.|[^"\\])*"|".*""", RegexOptions.NonBacktracking)]
     private static partial Regex Value();
 
     [GeneratedRegex(@"\\(.)")]

@@ -106,7 +106,7 @@ internal static class CellJudge
     private static bool NamesCause(Cell cell, string machine, Signal signal)
     {
         var culprit = cell.Part == CellTable.Replica ? ShopObjects.Front : machine;
-        return Regex.IsMatch(signal.Text, $@"\b{Regex.Escape(culprit)}\b")
+        return Regex.IsMatch(signal.Text, $@"\b{Regex.Escape(culprit)}\b", RegexOptions.NonBacktracking)
             && cell.Causes.Any(cause => signal.Text.Contains(cause, StringComparison.OrdinalIgnoreCase));
     }
 }

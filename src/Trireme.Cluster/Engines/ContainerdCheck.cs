@@ -81,7 +81,7 @@ internal sealed partial class ContainerdCheck(MachineDirectory directory, Engine
     [GeneratedRegex(@"^[ \t]*version[ \t]*=[ \t]*[12]\b", RegexOptions.Multiline)]
     private static partial Regex OldFormat();
 
-    [GeneratedRegex("Ignoring unknown key.* key=(.+)")]
+    [GeneratedRegex("Ignoring unknown key.* key=(.+)", RegexOptions.NonBacktracking)]
     private static partial Regex UnknownKey();
 
     private static string ShimOf(string runtimeType) =>
