@@ -9,7 +9,7 @@ internal sealed class Campaign(string folder, long inputs, int seconds)
     private const string Row = "{0,-12}{1,14:N0}{2,12:N0}{3,8}{4,8}{5,10}";
 
     private static readonly TimeSpan s_hang = TimeSpan.FromSeconds(10);
-    private static readonly string[] s_instrumented = ["Trireme.Api", "Trireme.ApiServer", "Trireme.Cel", "Trireme.Dns", "Trireme.Primitives", "YamlDotNet"];
+    private static readonly string[] s_instrumented = ["Trireme.Api", "Trireme.ApiServer", "Trireme.Cel", "Trireme.Component", "Trireme.Dns", "Trireme.Primitives", "YamlDotNet"];
 
     private readonly string _programs = Path.Combine(folder, "bin");
 
