@@ -44,6 +44,9 @@ public sealed record CheckReport(IReadOnlyList<Finding> Findings, int Ignored, I
     /// <summary>How many objects the rules were applied to.</summary>
     public int Checked { get; init; }
 
+    /// <summary>Known flaws of the cluster's runtime and engines, a line each. They are no findings, so they never fail a check.</summary>
+    public IReadOnlyList<string> Advisories { get; init; } = [];
+
     /// <summary>Runs every rule.</summary>
     public static CheckReport Of(Inventory inventory, CheckOptions options) => Of(new ClusterModel(inventory), options);
 
@@ -65,6 +68,7 @@ public sealed record CheckReport(IReadOnlyList<Finding> Findings, int Ignored, I
         return new CheckReport([.. all[false]], all[true].Count(), [.. cluster.Inventory.Unseen, .. cluster.Inventory.Skipped, .. BlindSpots(cluster)])
         {
             Checked = cluster.Inventory.Objects.Count(o => o is not Event && (options.Namespace is null || o.Namespace == options.Namespace)),
+            Advisories = options.Namespace is null ? [.. ClusterAdvisories.Of(cluster)] : [],
         };
     }
 

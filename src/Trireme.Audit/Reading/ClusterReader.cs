@@ -53,6 +53,7 @@ public sealed class ClusterReader(Func<string, CancellationToken, Task<(int Code
                 .Select(g => $"{string.Join(", ", g)} (cannot be listed cluster-wide): {g.Key}")],
             Now = now,
             Version = others[0] is (200, [(byte)'{', ..] version) ? ObjectScanner.GetString(version, "gitVersion") : null,
+            Runtime = others[0] is (200, [(byte)'{', ..] build) ? ObjectScanner.GetString(build, "goVersion") : null,
             IsReadOnly = others[2].Code >= 500,
             ErrorShare = answers.Sum(a => a.Value) is >= FewAnswers and var all ? answers.Where(a => a.Label.StartsWith('5')).Sum(a => a.Value) / all : null,
             StoreBytes = metrics.Samples("apiserver_storage_size_bytes").Select(s => s.Value).DefaultIfEmpty().Max(),

@@ -30,6 +30,9 @@ public sealed record Inventory
     /// <summary>What the API server says at <c>/version</c>.</summary>
     public string? Version { get; init; }
 
+    /// <summary>Its <c>goVersion</c> there, in which Trireme names its .NET runtime.</summary>
+    public string? Runtime { get; init; }
+
     /// <summary>The share of its answers that were errors of its own; null when it does not say, or has given few.</summary>
     public double? ErrorShare { get; init; }
 

@@ -10,7 +10,7 @@ internal sealed class StoreVersionRule() : Rule(
 {
     internal override IEnumerable<Finding> Check(ClusterModel cluster) =>
         from members in cluster.ControlPlane.Members.GroupBy(m => ObjectTraits.VersionIn(m.Version), m => m.Machine)
-        let defects = EtcdDefects.All.Where(d => members.Key is not null && d.Affects(members.Key)).ToList()
+        let defects = KnownDefects.Etcd.Where(d => members.Key is not null && d.Affects(members.Key)).ToList()
         where defects.Count > 0
         select new Finding(
             Level.Warning, Subject.Of($"etcd {members.Key}"), $"on {members.Listed()}: {defects.Select(d => $"{d.What} ({d.Source})").Listed()}",

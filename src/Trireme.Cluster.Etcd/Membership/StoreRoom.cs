@@ -239,7 +239,7 @@ internal sealed class StoreRoom(long quotaBytes, Func<IEtcdMembers> connect, Tim
     /// <summary>Why members of these versions must not be defragmented; null when they may.</summary>
     internal static string? WhyNot(IReadOnlyCollection<(string Name, string? Version)> members)
     {
-        var unsound = members.Where(m => PackageVersion.Upstream(m.Version ?? "") is { } version && EtcdDefects.Defragmentation.Affects(version)).ToList();
+        var unsound = members.Where(m => PackageVersion.Upstream(m.Version ?? "") is { } version && KnownDefects.Defragmentation.Affects(version)).ToList();
 
         // A lone member is sent no snapshots.
         return members.Count > 1 && unsound.Count > 0

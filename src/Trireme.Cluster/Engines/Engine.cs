@@ -33,28 +33,29 @@ public sealed record Engine(string Name, string Package, string Program, Version
     /// <summary>Known defects that matter here, of versions that a machine may bring itself.</summary>
     public IReadOnlyList<EngineDefect> Defects { get; init; } = [];
 
+    /// <summary>Known flaws that the bundled version may have too.</summary>
+    public IReadOnlyList<EngineDefect> Advisories { get; init; } = [];
+
     /// <summary>The store. One minor version at a time: members of 3.4 become 3.5 one by one, and only those may become 3.6 (docs/decisions/engines.md).</summary>
     public static Engine Etcd { get; } = new("etcd", "etcd-server", "etcd", new(3, 5, 26), new(4, 0))
     {
         Tools = ["etcdutl"],
-        Defects = EtcdDefects.All,
+        Defects = KnownDefects.Etcd,
+        Advisories = KnownDefects.EtcdAdvisories,
     };
 
     /// <summary>Keeps containers.</summary>
     public static Engine Containerd { get; } = new("containerd", "containerd", "containerd", new(2, 1, 5), new(3, 0))
     {
         Tools = ["containerd-shim-runc-v2", "ctr"],
-        Defects = [new("it is end-of-life and supports neither image volumes nor container events", "https://containerd.io/releases/", new Version(1, 7, 0))],
+        Defects = KnownDefects.Containerd,
+        Advisories = KnownDefects.ContainerdAdvisories,
     };
 
     /// <summary>Starts containers.</summary>
     public static Engine Runc { get; } = new("runc", "runc", "runc", new(1, 3, 3), new(2, 0))
     {
-        Defects =
-        [
-            new("a container that is being started can be made to write to the host's /proc (CVE-2025-31133, CVE-2025-52565, CVE-2025-52881)",
-                "https://github.com/opencontainers/runc/security/advisories/GHSA-cgrx-mc8f-2prm", new(1, 2, 8), new(1, 3, 3)),
-        ],
+        Defects = KnownDefects.Runc,
     };
 
     /// <summary>Give pods their network. They do not know their version.</summary>
@@ -73,6 +74,9 @@ public sealed record Engine(string Name, string Package, string Program, Version
 
     /// <summary>What is known to be wrong with a version.</summary>
     public IEnumerable<EngineDefect> DefectsOf(Version version) => Defects.Where(d => d.Affects(version));
+
+    /// <summary>The advisories that apply to a version; none if it is unknown.</summary>
+    public IReadOnlyList<EngineDefect> AdvisoriesOf(Version? version) => version is null ? [] : [.. Advisories.Where(a => a.Affects(version))];
 
     /// <summary>What is wrong with a version, in one sentence; null when nothing is known.</summary>
     public string? Warning(Version version)

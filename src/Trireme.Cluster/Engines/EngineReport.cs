@@ -11,6 +11,12 @@ namespace Trireme.Cluster.Engines;
 /// <param name="Damaged">Installed files that are missing or changed; null when nobody looked.</param>
 public sealed record EngineReport(string Folder, DateTimeOffset? InstalledAt, string? Source, IReadOnlyList<EngineInUse> Engines, IReadOnlyList<string>? Damaged)
 {
+    /// <summary>The .NET runtime in this binary.</summary>
+    public RuntimeInUse Runtime { get; } = RuntimeInUse.Own;
+
+    /// <summary>The date of the table of defects and advisories.</summary>
+    public DateOnly AdvisoriesAsOf { get; } = KnownDefects.AsOf;
+
     /// <summary>Looks at this machine.</summary>
     /// <param name="choice">Where it takes its engines from.</param>
     /// <param name="verify">Whether to read every installed file and compare it.</param>
@@ -25,7 +31,8 @@ public sealed record EngineReport(string Folder, DateTimeOffset? InstalledAt, st
         var path = choice.PathOf(engine);
         var version = choice.VersionOf(engine);
         return new EngineInUse(
-            engine.Name, version?.ToString(), path, path?.StartsWith(choice.Folder.Root + "/", StringComparison.Ordinal) == true, version is null ? [] : [.. engine.DefectsOf(version)]);
+            engine.Name, version?.ToString(), path, path?.StartsWith(choice.Folder.Root + "/", StringComparison.Ordinal) == true, version is null ? [] : [.. engine.DefectsOf(version)],
+            engine.AdvisoriesOf(version));
     }
 }
 
@@ -34,7 +41,8 @@ public sealed record EngineReport(string Folder, DateTimeOffset? InstalledAt, st
 /// <param name="Path">Where it is; null when it is not there.</param>
 /// <param name="Own">Whether Trireme has brought it.</param>
 /// <param name="Defects">What is known to be wrong with this version.</param>
-public sealed record EngineInUse(string Name, string? Version, string? Path, bool Own, IReadOnlyList<EngineDefect> Defects);
+/// <param name="Advisories">Further flaws, which the bundled version may have too.</param>
+public sealed record EngineInUse(string Name, string? Version, string? Path, bool Own, IReadOnlyList<EngineDefect> Defects, IReadOnlyList<EngineDefect> Advisories);
 
 [JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase, WriteIndented = true)]
 [JsonSerializable(typeof(EngineReport))]

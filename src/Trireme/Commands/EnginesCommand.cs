@@ -149,11 +149,14 @@ internal static class EnginesCommand
             {
                 { Path: null } => "[red]missing[/]",
                 { Defects.Count: > 0 } => "[yellow]known defects[/]",
+                { Advisories.Count: > 0 } => "[yellow]advisories[/]",
                 _ => "[green]ok[/]",
             };
             table.AddRow(engine.Name, engine.Version ?? "-", engine.Path is null ? "-" : engine.Own ? "trireme" : "system", state, Markup.Escape(engine.Path ?? "-"));
         }
 
+        var runtime = report.Runtime;
+        table.AddRow(runtime.Name, runtime.Version.ToString(), "trireme", runtime.Advisories.Count > 0 ? "[yellow]advisories[/]" : "[green]ok[/]", "-");
         AnsiConsole.Write(table);
         WarnIfUntested(new EngineFolder(report.Folder));
         foreach (var engine in report.Engines)
@@ -163,5 +166,14 @@ internal static class EnginesCommand
                 AnsiConsole.MarkupLine($"[yellow]{Markup.Escape($"{engine.Name} {engine.Version}: {defect.What} ({defect.Source})")}[/]");
             }
         }
+
+        // Not wrapped, so that their addresses can be copied.
+        var advisories = report.Engines.SelectMany(e => e.Advisories.Select(advisory => advisory.Describe(e.Name, Version.Parse(e.Version!))));
+        foreach (var advisory in advisories.Concat(runtime.DescribeAdvisories()))
+        {
+            Console.WriteLine($"warning: {advisory}");
+        }
+
+        Console.WriteLine($"Flaws published after {report.AdvisoriesAsOf:O} are unknown to this binary.");
     }
 }

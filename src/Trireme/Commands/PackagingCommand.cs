@@ -1,5 +1,7 @@
 using System.CommandLine;
+using Trireme.Audit.Machines;
 using Trireme.Cluster;
+using Trireme.Cluster.Engines;
 using Trireme.Cluster.Packaging;
 using Trireme.Cluster.Supervision;
 using Trireme.Output;
@@ -12,7 +14,7 @@ internal static class PackagingCommand
 {
     public static Command Create()
     {
-        var command = new Command("packaging", "Generate the files of a release package") { Man(), Reference(), Unit(), Image() };
+        var command = new Command("packaging", "Generate the files of a release package") { Man(), Reference(), Unit(), Image(), Advisories() };
         command.Hidden = true;
         return command;
     }
@@ -58,6 +60,22 @@ internal static class PackagingCommand
             return Task.FromResult(ExitCode.Done);
         });
     }
+
+    private static Command Advisories() =>
+        new Command("advisories", "Print the known flaws of this binary's runtime and bundled engines").Runs((_, _) =>
+        {
+            var bundled = EngineBundle.Own()?.Set;
+            var engines = Engine.All.SelectMany(engine => bundled?.VersionOf(engine) is { } version
+                ? engine.DefectsOf(version).Concat(engine.AdvisoriesOf(version)).Select(flaw => flaw.Describe(engine.Name, version))
+                : []);
+            foreach (var flaw in RuntimeInUse.Own.DescribeAdvisories().Concat(engines))
+            {
+                Console.WriteLine($"warning: {flaw}");
+            }
+
+            Console.WriteLine($"flaws published after {KnownDefects.AsOf:O} are unknown to this binary");
+            return Task.FromResult(ExitCode.Done);
+        });
 
     private static Command Image()
     {

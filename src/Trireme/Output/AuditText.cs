@@ -1,6 +1,7 @@
 using Spectre.Console;
 using Trireme.Audit.Checking;
 using Trireme.Audit.Findings;
+using Trireme.Audit.Machines;
 using Trireme.Audit.Reading;
 
 namespace Trireme.Output;
@@ -21,6 +22,11 @@ internal static class AuditText
         foreach (var finding in report.Findings.Where(f => f.Level >= from))
         {
             Console.WriteLine(string.Join('\n', LinesOf(finding)) + "\n");
+        }
+
+        foreach (var advisory in report.Advisories)
+        {
+            Console.WriteLine($"{Styled(Yellow, $"Known flaw (as of {KnownDefects.AsOf:O}):")} {Printable(advisory)}");
         }
 
         foreach (var what in report.Unseen)
