@@ -19,7 +19,13 @@ internal sealed class TlsServer : IAsyncDisposable
 
     public Uri Url => new(_server.Services.GetRequiredService<IServer>().Features.Get<IServerAddressesFeature>()!.Addresses.Single());
 
-    public static async Task<TlsServer> StartAsync(CertificateAuthority authority, string path, string answer)
+    public static Task<TlsServer> StartAsync(CertificateAuthority authority, string path, string answer) =>
+        ListenAsync(authority, server => server.MapGet(path, async (HttpContext context) => await context.Response.WriteAsync(answer)));
+
+    /// <summary>Passes every request to a handler instead.</summary>
+    public static Task<TlsServer> StartAsync(CertificateAuthority authority, RequestDelegate handler) => ListenAsync(authority, server => server.Run(handler));
+
+    private static async Task<TlsServer> ListenAsync(CertificateAuthority authority, Action<WebApplication> route)
     {
         var certificate = authority.Issue(new CertificateSpec("kube-apiserver", CertificateUsage.Server) { Addresses = [IPAddress.Loopback] }).ToCertificate();
         var builder = WebApplication.CreateSlimBuilder();
@@ -27,7 +33,7 @@ internal sealed class TlsServer : IAsyncDisposable
         builder.WebHost.UseKestrelHttpsConfiguration();
         builder.WebHost.ConfigureKestrel(kestrel => kestrel.Listen(IPAddress.Loopback, 0, listen => listen.UseHttps(certificate)));
         var server = new TlsServer(builder.Build());
-        server._server.MapGet(path, async (HttpContext context) => await context.Response.WriteAsync(answer));
+        route(server._server);
         await server._server.StartAsync(TestContext.Current.CancellationToken);
         return server;
     }

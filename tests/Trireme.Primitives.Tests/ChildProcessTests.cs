@@ -109,4 +109,35 @@ public sealed class ChildProcessTests
 
         Assert.Empty(await grandchild.ReadToEndAsync(Token).WaitAsync(s_timeout, Token));
     }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_grace_period_lets_the_child_clean_up_and_then_it_is_killed(bool finishes)
+    {
+        var fifo = Path.Combine(Path.GetTempPath(), Path.GetRandomFileName());
+        Assert.Null((await new ChildProcess("mkfifo", [fifo], s_timeout).RunAsync(Token)).Error);
+        var time = new FakeTimeProvider();
+        var cleanUp = finishes ? "echo cleaned; kill $!; exit" : "echo cleaned; wait";
+        var script = $"exec >\"$0\"; sleep 120 >/dev/null & trap '{cleanUp}' TERM; echo ready; wait";
+        var run = new ChildProcess("sh", ["-c", script, fifo], s_timeout)
+        {
+            Time = time,
+            GracePeriod = s_timeout,
+        }.RunAsync(Token);
+        using var child = File.OpenText(fifo);
+        File.Delete(fifo);
+        Assert.Equal("ready", await child.ReadLineAsync(Token));
+
+        time.Advance(s_timeout);
+        Assert.Equal("cleaned", await child.ReadLineAsync(Token));
+        if (!finishes)
+        {
+            Assert.False(run.IsCompleted);
+            time.Advance(s_timeout);
+        }
+
+        Assert.Equal(ProcessOutcome.TimedOut, (await run.WaitAsync(s_timeout, Token)).Outcome);
+        Assert.Null(await child.ReadLineAsync(Token));
+    }
 }

@@ -24,12 +24,16 @@ public sealed class ManifestLoader(string @namespace)
 
     public bool HasRenderedChart { get; private set; }
 
+    /// <summary>The path of a directory's kustomization, under any name that kustomize accepts; null if it has none.</summary>
+    public static string? FindKustomization(string directory) =>
+        s_kustomizations.Select(name => Path.Join(directory, name)).FirstOrDefault(File.Exists);
+
     /// <summary>Loads a file, a directory tree, a chart directory, or standard input for <c>-</c>.</summary>
     public Task LoadAsync(string path, CancellationToken cancellationToken) => LoadAsync(path, [], cancellationToken);
 
     public async Task KustomizeAsync(string directory, CancellationToken cancellationToken)
     {
-        var file = s_kustomizations.Select(name => Path.Join(directory, name)).FirstOrDefault(File.Exists)
+        var file = FindKustomization(directory)
             ?? throw new ConfigurationException($"{directory}: not a directory with a kustomization.yaml");
         var result = await RunAsync("kustomize", ["build", Path.GetFullPath(directory)], cancellationToken);
         if (result.Outcome == ProcessOutcome.NotStarted)

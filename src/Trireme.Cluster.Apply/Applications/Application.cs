@@ -24,12 +24,18 @@ internal sealed record ManifestApplication(string Path, string? Namespace) : App
 /// <param name="Chart">A path, a URL, or a name in <see cref="Repository"/>.</param>
 internal sealed record ChartApplication(string Name, string Namespace, string Chart) : Application
 {
+    /// <summary>Helm's own default.</summary>
+    public static TimeSpan DefaultTimeout { get; } = TimeSpan.FromMinutes(5);
+
     public string? Repository { get; init; }
 
     public string? Version { get; init; }
 
     /// <summary>Paths of values files.</summary>
     public IReadOnlyList<string> Values { get; init; } = [];
+
+    /// <summary>How long Helm waits for each hook, and for the release to become ready.</summary>
+    public TimeSpan Timeout { get; init; } = DefaultTimeout;
 
     public override string Tool => "helm";
 

@@ -128,7 +128,7 @@ public sealed class ClusterApply : IAsyncDisposable
 
     private async Task<ApplyPlan> AddApplicationsAsync(ApplyPlan plan, CancellationToken stop)
     {
-        var (steps, problems) = (plan.Steps.ToList(), plan.Problems.ToList());
+        var (steps, problems, warnings) = (plan.Steps.ToList(), plan.Problems.ToList(), plan.Warnings.ToList());
         foreach (var tool in _facts.File.Applications.Select(application => application.Tool).Distinct())
         {
             if (!await ApplicationInstaller.HasToolAsync(tool, stop))
@@ -140,9 +140,17 @@ public sealed class ClusterApply : IAsyncDisposable
         var canAsk = _facts is { Cluster: not null, KnownClusterId: not null };
         foreach (var application in problems.Count == 0 ? _facts.File.Applications : [])
         {
-            if (!canAsk || !await _installer.IsCurrentAsync(application, stop))
+            if (canAsk && await _installer.IsCurrentAsync(application, stop))
             {
-                steps.Add(new(ApplyAction.Deploy, null, application.Description));
+                continue;
+            }
+
+            steps.Add(new(ApplyAction.Deploy, null, application.Description));
+
+            // Not a problem, which would also hold back the steps that repair machines.
+            if (canAsk && await _installer.FindPendingAsync(application, stop) is { } pending)
+            {
+                warnings.Add(new(null, pending.Message));
             }
         }
 
@@ -150,6 +158,7 @@ public sealed class ClusterApply : IAsyncDisposable
         {
             Steps = problems.Count == 0 ? steps : [],
             Problems = problems,
+            Warnings = warnings,
         };
     }
 

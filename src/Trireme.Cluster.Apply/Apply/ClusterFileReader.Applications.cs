@@ -1,6 +1,7 @@
 using Trireme.Api;
 using Trireme.Api.Documents;
 using Trireme.Cluster.Applications;
+using Trireme.Primitives;
 
 namespace Trireme.Cluster.Apply;
 
@@ -37,7 +38,7 @@ public sealed partial class ClusterFileReader
 
     private ChartApplication ReadChart(ApiObject entry, List<Application> earlier)
     {
-        CheckFields(entry, ["name", "chart"], ["namespace", "repo", "version", "values"]);
+        CheckFields(entry, ["name", "chart"], ["namespace", "repo", "version", "values", "timeout"]);
         var text = Text(entry, "chart") ?? "";
         var isLocal = text is ['.' or '/' or '~', ..];
         if (!isLocal && !entry.ContainsKey("version"))
@@ -61,6 +62,7 @@ public sealed partial class ClusterFileReader
         {
             Repository = Text(entry, "repo"),
             Version = Text(entry, "version"),
+            Timeout = ChartTimeout(entry),
             Values = areFiles
                 ? [.. values!.Strings.Select(file => Existing(entry, "values", Path.GetFullPath(file, _baseDirectory)))]
                 : [],
@@ -75,6 +77,21 @@ public sealed partial class ClusterFileReader
         }
 
         return chart;
+    }
+
+    private TimeSpan ChartTimeout(ApiObject entry)
+    {
+        if (Text(entry, "timeout") is not { } text)
+        {
+            return ChartApplication.DefaultTimeout;
+        }
+
+        if (!GoDuration.TryParse(text, out var timeout) || timeout.TotalSeconds < 1 || timeout.TotalHours > 24)
+        {
+            Report(entry, "timeout", $"timeout \"{text}\" must be a duration from 1s to 24h, such as 15m");
+        }
+
+        return timeout;
     }
 
     private string? Label(ApiObject entry, string key)

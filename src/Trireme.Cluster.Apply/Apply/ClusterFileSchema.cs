@@ -41,8 +41,8 @@ public static class ClusterFileSchema
     {
         var manifests = new ApiObject
         {
-            { "manifests", Text("A file, a directory, or a directory with a kustomization.yaml") },
-            { "namespace", Text("Namespace of all its objects; by default each has its own") },
+            { "manifests", Text("A file, a directory, or a directory with a kustomization") },
+            { "namespace", Text("Namespace of all its namespaced objects; by default each has its own") },
         };
         var chart = new ApiObject
         {
@@ -51,6 +51,7 @@ public static class ClusterFileSchema
             { "namespace", Text("Namespace of the release") },
             { "repo", Text("URL of the chart repository") },
             { "version", Text("Version of the chart; required unless it is a path") },
+            { "timeout", Text("How long the release and each hook may take, such as 15m; 5m by default") },
             {
                 "values",
                 new ApiObject

@@ -1,5 +1,6 @@
 using System.ComponentModel;
 using System.Diagnostics;
+using System.Runtime.InteropServices;
 
 namespace Trireme.Primitives.Processes;
 
@@ -7,8 +8,10 @@ namespace Trireme.Primitives.Processes;
 /// <param name="program">A name in PATH, or a path.</param>
 /// <param name="arguments">Passed as they are.</param>
 /// <param name="timeout">After this the program and its descendants are killed. Must be positive and finite.</param>
-public sealed class ChildProcess(string program, IEnumerable<string> arguments, TimeSpan timeout)
+public sealed partial class ChildProcess(string program, IEnumerable<string> arguments, TimeSpan timeout)
 {
+    private const int Sigterm = 15;
+
     // A process that is blocked on a dead disk or mount outlives SIGKILL, so even that wait is bounded.
     private static readonly TimeSpan s_killTimeout = TimeSpan.FromSeconds(5);
 
@@ -33,11 +36,14 @@ public sealed class ChildProcess(string program, IEnumerable<string> arguments, 
     /// <summary>Streams that are shared with this process instead of being captured.</summary>
     public StandardStreams Inherit { get; init; }
 
+    /// <summary>If positive, a timeout or cancellation first sends SIGTERM, and waits this long before it kills.</summary>
+    public TimeSpan GracePeriod { get; init; }
+
     /// <summary>The clock that measures the timeout; null for real time, in which the child runs.</summary>
     public TimeProvider? Time { get; init; }
 
     /// <summary>Runs the program. Failure to start and a timeout are results, not exceptions.</summary>
-    /// <exception cref="OperationCanceledException">The caller cancelled; the program has been killed.</exception>
+    /// <exception cref="OperationCanceledException">The caller cancelled; the program has been stopped.</exception>
     public async Task<ProcessResult> RunAsync(CancellationToken cancellationToken)
     {
         ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(timeout, TimeSpan.Zero);
@@ -69,7 +75,7 @@ public sealed class ChildProcess(string program, IEnumerable<string> arguments, 
         );
         var streaming = Task.WhenAll(StreamInputAsync(process, stop), StreamOutputAsync(process, stop));
         var exited = await WaitForExitAsync(process, stop.Token);
-        if (!exited)
+        if (!exited && !await TryTerminateAsync(process))
         {
             await KillAsync(process);
         }
@@ -163,6 +169,17 @@ public sealed class ChildProcess(string program, IEnumerable<string> arguments, 
         return start;
     }
 
+    private async Task<bool> TryTerminateAsync(Process process)
+    {
+        if (GracePeriod <= TimeSpan.Zero || process.HasExited)
+        {
+            return false;
+        }
+
+        using var deadline = Time is null ? new CancellationTokenSource(GracePeriod) : new(GracePeriod, Time);
+        return SendSignal(process.Id, Sigterm) == 0 && await WaitForExitAsync(process, deadline.Token);
+    }
+
     private static async Task<bool> WaitForExitAsync(Process process, CancellationToken cancellationToken)
     {
         try
@@ -190,6 +207,9 @@ public sealed class ChildProcess(string program, IEnumerable<string> arguments, 
         using var deadline = new CancellationTokenSource(s_killTimeout);
         await WaitForExitAsync(process, deadline.Token);
     }
+
+    [LibraryImport("libc", EntryPoint = "kill")]
+    private static partial int SendSignal(int processId, int signal);
 }
 
 /// <summary>The standard streams of a process.</summary>

@@ -220,7 +220,7 @@ internal static class NameTable
     /// <summary>The names of the components' own state, without <c>trireme.dev/</c>.</summary>
     public static IReadOnlyList<string> Internal { get; } =
         """
-            acme-digest acme-server authorities authorities-end backup-bytes backup-failed backup-series
+            acme-digest acme-server apply-run authorities authorities-end backup-bytes backup-failed backup-series
             backup-stored-bytes backup-target backup-warning capped-replicas certificates-end challenged-by
             chaos-pod cluster-id container.image-volumes container.resources contest cordoned-for disabled- drain
             drill-seconds fallback-for fencing fencing-sequence fencing-servers former-certificate

@@ -1,3 +1,4 @@
+using Trireme.Cluster.Applications;
 using Trireme.Cluster.Apply;
 using Trireme.Cluster.Ssh;
 using Trireme.Primitives;
@@ -48,6 +49,8 @@ public class ClusterFileReaderTests
     [InlineData("name: shop", "name: shop\napplications: [{name: --a, chart: /, values: a}]", "values must be a list")]
     [InlineData("name: shop", "name: shop\napplications: [{name: --a, chart: /}]", "name \"--a\" must be")]
     [InlineData("name: shop", "name: shop\napplications: [{name: a, chart: /}, {name: a, chart: /}]", "two releases")]
+    [InlineData("name: shop", "name: shop\napplications: [{name: a, chart: /, timeout: 600}]", "must be a duration")]
+    [InlineData("name: shop", "name: shop\napplications: [{name: a, chart: /, timeout: 0s}]", "from 1s to 24h")]
     [InlineData("name: b", "name: a", "line 8: two hosts are named a")]
     [InlineData("role: worker", "role: 1", "line 7: role \"1\" must be one of server, worker, witness")]
     [InlineData("role: worker", "role: worker, stat: absent", "line 7: unknown field \"stat\"")]
@@ -118,6 +121,16 @@ public class ClusterFileReaderTests
         var file = Read(Edited("maxPods: 60", settings));
 
         Assert.Equal(expected, HostAgent.DifferingSettings(present, file.MachineDocument(file.Hosts[0])));
+    }
+
+    [Theory]
+    [InlineData("", 5)]
+    [InlineData(", timeout: 1h30m", 90)]
+    public void A_chart_has_a_timeout(string field, int minutes)
+    {
+        var file = Read($"{Valid}\napplications: [{{name: a, chart: /{field}}}]");
+
+        Assert.Equal(minutes, Assert.IsType<ChartApplication>(file.Applications[0]).Timeout.TotalMinutes);
     }
 
     private static string Edited(string text, string other) => Valid.Replace(text, other, StringComparison.Ordinal);

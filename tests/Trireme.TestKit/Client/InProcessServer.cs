@@ -133,7 +133,7 @@ internal sealed class InProcessServer : IAsyncDisposable
     private Task DispatchAsync(HttpContext http, RequestContext context)
     {
         context.User = s_user;
-        return _dispatch.InvokeAsync(http, context);
+        return new ProtobufBodyStage(_dispatch.InvokeAsync).InvokeAsync(http, context);
     }
 
     private static ServiceAccountKeys MakeKeys()

@@ -25,6 +25,9 @@ public sealed class TestApiServer : IAsyncDisposable
     /// <summary>Gets each request, and the server to pass it on to.</summary>
     public Func<HttpContext, RequestDelegate, Task> Around { get; set; } = static (http, server) => server(http);
 
+    /// <summary>Answers a request that came through the test's own listener.</summary>
+    public Task HandleAsync(HttpContext http) => Around(http, _server.HandleAsync);
+
     /// <summary>Breaks the requests that are under way, as when a cable is cut.</summary>
     public void Cut() => _server.End(orderly: false);
 
