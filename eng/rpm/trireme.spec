@@ -12,7 +12,7 @@ Summary: Highly available Kubernetes in one program
 License: Apache-2.0
 AutoReqProv: no
 Requires: libc.so.6(GLIBC_%{trireme_libc})(64bit), libssl.so.3()(64bit), bash
-Recommends: nftables, iproute, util-linux, procps-ng, conntrack-tools, keepalived, ca-certificates, tzdata
+Recommends: nftables, iproute, util-linux, procps-ng, tar, conntrack-tools, keepalived, ca-certificates, tzdata
 Suggests: bird, wireguard-tools
 
 %description

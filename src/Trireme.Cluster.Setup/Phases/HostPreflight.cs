@@ -49,7 +49,7 @@ public static class HostPreflight
             swaps
         );
         var now = context.Time.GetUtcNow();
-        var install = new HostPackages(context.Config, context.FindProgram).InstallCommand;
+        var packages = new HostPackages(context.Config, context.FindProgram);
         PreflightFinding?[] findings =
         [
             .. general.Select(message => new PreflightFinding(PreflightFinding.Host, false, message, [])),
@@ -57,7 +57,9 @@ public static class HostPreflight
                 ? new PreflightFinding(HostClock.Check, false, invalid, [])
                 : null,
             HostClock.Behind(now, File.GetLastWriteTimeUtc(Environment.ProcessPath!)),
-            await HostClock.UnsynchronizedAsync(ServiceQuery(context, cancellationToken), install),
+            await HostClock.UnsynchronizedAsync(ServiceQuery(context, cancellationToken), packages.InstallCommand),
+            packages.TarWarning(),
+            context.Config.IsNode ? await AppArmorCheck.RunAsync(new("/"), cancellationToken) : null,
         ];
         return [.. findings.OfType<PreflightFinding>()];
     }

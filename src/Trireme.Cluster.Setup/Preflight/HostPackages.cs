@@ -1,3 +1,5 @@
+using Trireme.Component.Files;
+
 namespace Trireme.Cluster.Preflight;
 
 /// <summary>The distribution's packages that a machine with these settings lacks.</summary>
@@ -17,6 +19,12 @@ internal sealed class HostPackages(MachineConfig config, Func<string, string?> f
             ? null
             : new(PreflightFinding.Packages, true, $"Missing: {programs}. Install with: {command}", [command]);
     }
+
+    /// <summary>Only a warning, because a node runs without tar until files are restored on it.</summary>
+    public PreflightFinding? TarWarning() =>
+        config.IsNode && find(TarExtraction.Program) is null
+            ? new(PreflightFinding.Host, false, "Restoring a volume's files needs tar", [$"{InstallCommand} tar"])
+            : null;
 
     private IEnumerable<(string Program, string Package)> Absent()
     {

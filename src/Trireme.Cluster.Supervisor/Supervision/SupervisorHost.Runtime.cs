@@ -17,6 +17,26 @@ public sealed partial class SupervisorHost
         }
     }
 
+    /// <summary>Must precede containerd, which would load its own profile for the first container.</summary>
+    private async Task LoadContainerProfileAsync()
+    {
+        if (!_config.IsNode || !KernelTunables.OwnsKernel)
+        {
+            return;
+        }
+
+        // Not cancelled: it ends within seconds, and a shutdown must still reach the code that stops the components.
+        var outcome = await new ContainerProfile("/").LoadAsync(CancellationToken.None);
+        if (outcome.Warning is { } warning)
+        {
+            _logger.LogWarning("{Warning}", warning);
+        }
+        else if (outcome.State == ProfileState.Loaded)
+        {
+            _logger.LogInformation("Containers use Trireme's AppArmor profile {Name}", ContainerProfile.Name);
+        }
+    }
+
     /// <summary>Applies what was edited, or left unfinished, before this supervisor started.</summary>
     private async Task ApplyRuntimeChangesAsync(CancellationToken cancellationToken)
     {

@@ -135,6 +135,7 @@ public sealed partial class SupervisorHost : IUpgradedSupervisor
         _members.Changed += TellApiServer;
         _members.Superseded += () => _units.GetValueOrDefault(MachineComponents.Etcd).Unit?.Send(Signal.Terminate);
         await LookForSuccessorAsync(_members, leave);
+        await LoadContainerProfileAsync();
         lock (_reload)
         {
             ConfigureKeepalived();

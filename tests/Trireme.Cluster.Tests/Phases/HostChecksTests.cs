@@ -132,6 +132,16 @@ public class HostChecksTests
         Assert.Equal(command, Assert.Single(packages.Finding()!.Fix));
     }
 
+    [Fact]
+    public void A_node_without_tar_is_warned()
+    {
+        var warning = new HostPackages(s_server, program => program == "dnf" ? program : null).TarWarning();
+
+        Assert.True(warning is { IsError: false, Fix: ["dnf install tar"] });
+        Assert.Null(new HostPackages(s_server, program => program).TarWarning());
+        Assert.Null(new HostPackages(s_server with { Role = MachineRole.Witness }, _ => null).TarWarning());
+    }
+
     private static IReadOnlyList<Flow> Flows(MachineRole role) =>
         FlowTable.Of(s_server with { Role = role }, s_link, hasCeph: false);
 
