@@ -36,6 +36,13 @@ internal sealed record ExternalLogin(AuthClient Client, AuthUrl Url) : ILogin
         }
 
         using var request = NewRequest(http.Request, exchange, via);
+
+        // Refused and not dropped: the backend would get a header that the login server has not judged.
+        if (request.Headers.NonValidated.SelectMany(header => header.Value).Any(HasControlCharacter))
+        {
+            return StatusCodes.Status400BadRequest;
+        }
+
         var target = Templates.Expand(Url.Target, exchange);
         using var response = await Client.SendAsync(
             request,
@@ -49,6 +56,13 @@ internal sealed record ExternalLogin(AuthClient Client, AuthUrl Url) : ILogin
         );
         if (response is null)
         {
+            return StatusCodes.Status500InternalServerError;
+        }
+
+        string[] copied = [.. ResponseHeaders, "Set-Cookie", "WWW-Authenticate"];
+        if (copied.Any(name => ValuesOf(response, name).Any(HasControlCharacter)))
+        {
+            Client.Report(exchange, "the server answered with a control character in a header");
             return StatusCodes.Status500InternalServerError;
         }
 
@@ -83,6 +97,11 @@ internal sealed record ExternalLogin(AuthClient Client, AuthUrl Url) : ILogin
                 return StatusCodes.Status500InternalServerError;
         }
     }
+
+    // .NET's client writes values as they are, and some versions of Kestrel let line breaks through.
+    // Characters above ASCII are bytes of some encoding here, so char.IsControl would refuse UTF-8.
+    private static bool HasControlCharacter(string? value) =>
+        value?.Any(character => character is (< ' ' and not '\t') or '\x7f') == true;
 
     private static StringValues ValuesOf(HttpResponseMessage response, string name) =>
         response.Headers.NonValidated.TryGetValues(name, out var values) ? new StringValues([.. values]) : default;
