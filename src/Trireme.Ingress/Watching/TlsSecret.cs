@@ -65,10 +65,14 @@ internal sealed class TlsSecret
             chain.ImportFromPem(pem);
             var leaf = X509Certificate2.CreateFromPem(pem, Encoding.UTF8.GetString(key));
             chain.RemoveAt(0);
+
+            // .NET ends a chain at the first root that this machine trusts, and so drops the cross-signed ones that older clients need.
+            // Any list of our own replaces the machine's roots. It judges no peer: every handshake that does brings its own policy.
+            var withoutRoots = SslCertificateTrust.CreateForX509Collection(new X509Certificate2Collection(leaf));
             return new(
                 new SslServerAuthenticationOptions
                 {
-                    ServerCertificateContext = SslStreamCertificateContext.Create(leaf, chain, offline: true),
+                    ServerCertificateContext = SslStreamCertificateContext.Create(leaf, chain, offline: true, withoutRoots),
                     EnabledSslProtocols = SslProtocols.Tls12 | SslProtocols.Tls13,
                     ApplicationProtocols = [SslApplicationProtocol.Http2, SslApplicationProtocol.Http11],
                 },
