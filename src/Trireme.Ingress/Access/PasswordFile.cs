@@ -13,16 +13,19 @@ internal sealed class PasswordFile
     private const int MaxWaiting = 64;
 
     // Hashes are slow by design, so wrong guesses must not get every core.
-    private static readonly SemaphoreSlim s_hashing = new(Math.Max(1, Environment.ProcessorCount / 2));
+    private static readonly SemaphoreSlim s_hashing = NewTurns();
 
     private readonly Dictionary<string, Func<byte[], bool>?> _users = [];
     private readonly ConcurrentDictionary<string, byte[]> _verified = new();
+    private readonly SemaphoreSlim _turns;
     private int _waiting;
 
     /// <param name="data">The Secret's data.</param>
     /// <param name="isMap">Whether each key is a user. Otherwise the key <c>auth</c> is an htpasswd file.</param>
-    public PasswordFile(IReadOnlyDictionary<string, byte[]> data, bool isMap)
+    /// <param name="turns">From <see cref="NewTurns"/>, and the same for all files of a namespace.</param>
+    public PasswordFile(IReadOnlyDictionary<string, byte[]> data, bool isMap, SemaphoreSlim? turns = null)
     {
+        _turns = turns ?? NewTurns();
         var lines = isMap
             ? data.Select(user => $"{user.Key}:{Text(user.Value)}")
             : Text(data.GetValueOrDefault("auth")).Split('\r', '\n');
@@ -43,6 +46,9 @@ internal sealed class PasswordFile
 
     /// <summary>The number of users whose hash is not supported.</summary>
     public int Unusable { get; }
+
+    /// <summary>Lets a namespace use all cores that hash, but queue no more ahead of another namespace.</summary>
+    public static SemaphoreSlim NewTurns() => new(Math.Max(1, Environment.ProcessorCount / 2));
 
     /// <summary>Checks an Authorization header. Returns null if too many checks are waiting.</summary>
     public async ValueTask<bool?> AcceptsAsync(string header, CancellationToken cancellationToken)
@@ -72,17 +78,38 @@ internal sealed class PasswordFile
                 return null;
             }
 
+            return await HashInTurnAsync(Verify, cancellationToken);
+        }
+        finally
+        {
+            Interlocked.Decrement(ref _waiting);
+        }
+
+        bool Verify()
+        {
+            if (!WasVerified() && !test(password))
+            {
+                return false;
+            }
+
+            _verified[user] = digest;
+            return true;
+        }
+
+        bool WasVerified() =>
+            _verified.TryGetValue(user, out var known) && CryptographicOperations.FixedTimeEquals(known, digest);
+    }
+
+    private async Task<bool> HashInTurnAsync(Func<bool> verify, CancellationToken cancellationToken)
+    {
+        await _turns.WaitAsync(cancellationToken);
+        try
+        {
             await s_hashing.WaitAsync(cancellationToken);
             try
             {
                 await PollingThreads.LeaveAsync();
-                if (!WasVerified() && !test(password))
-                {
-                    return false;
-                }
-
-                _verified[user] = digest;
-                return true;
+                return verify();
             }
             finally
             {
@@ -91,11 +118,8 @@ internal sealed class PasswordFile
         }
         finally
         {
-            Interlocked.Decrement(ref _waiting);
+            _turns.Release();
         }
-
-        bool WasVerified() =>
-            _verified.TryGetValue(user, out var known) && CryptographicOperations.FixedTimeEquals(known, digest);
     }
 
     // Latin-1 keeps the bytes of names in any encoding.

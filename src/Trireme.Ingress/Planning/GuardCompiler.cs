@@ -65,7 +65,8 @@ internal sealed class GuardCompiler(IngressObject ingress, References references
         var name = _nginx["auth-secret"] ?? "";
         var secret = references.Secret(ingress, name);
         var data = secret.Data ?? throw new UnsupportedValueException(secret.Problem!);
-        var users = stock.Passwords[(data, _nginx["auth-secret-type"] == "auth-map")];
+        var turns = stock.HashingTurns[ingress.Metadata.Namespace!];
+        var users = stock.Passwords[(data, _nginx["auth-secret-type"] == "auth-map", turns)];
         if (users.IsEmpty)
         {
             throw new UnsupportedValueException(

@@ -45,7 +45,10 @@ internal sealed class Stock(WatchContext context, Upstreams upstreams, MetricsRe
     /// <summary>By their PEM text; empty if that is invalid.</summary>
     public Kept<string, X509Certificate2Collection> Authorities { get; } = new(ReadAuthorities);
 
-    public Kept<(Dictionary<string, byte[]> Data, bool IsMap), PasswordFile> Passwords { get; } = new(k => new PasswordFile(k.Data, k.IsMap));
+    /// <summary>By namespace.</summary>
+    public Kept<string, SemaphoreSlim> HashingTurns { get; } = new(_ => PasswordFile.NewTurns());
+
+    public Kept<(Dictionary<string, byte[]> Data, bool IsMap, SemaphoreSlim Turns), PasswordFile> Passwords { get; } = new(k => new PasswordFile(k.Data, k.IsMap, k.Turns));
 
     public Kept<(string Owner, double PerSecond, int Burst), ClientRateLimit> RateLimits { get; } = new(k => new ClientRateLimit(k.PerSecond, k.Burst, context.Time));
 
@@ -68,6 +71,7 @@ internal sealed class Stock(WatchContext context, Upstreams upstreams, MetricsRe
         NginxPatterns.Sweep();
         ConfigMaps.Sweep();
         Authorities.Sweep();
+        HashingTurns.Sweep();
         Passwords.Sweep();
         RateLimits.Sweep();
         _handlers.Sweep();

@@ -11,6 +11,8 @@ namespace Trireme.Ingress.Publishing;
 /// <summary>What one replica does for all: Services, statuses, events, and the slices of the dead. Serving does not depend on it.</summary>
 internal sealed class Leader(IApiClient client, LeaderElectionOptions election, ReplicaWatch replicas, IEventRecorder events, ILogger logger, TimeProvider time)
 {
+    private const int EventsPerLook = 20;
+
     // Events last an hour.
     private static readonly TimeSpan s_again = TimeSpan.FromMinutes(45);
 
@@ -45,17 +47,26 @@ internal sealed class Leader(IApiClient client, LeaderElectionOptions election, 
 
     private Task LookAsync(IApiClient inTerm, CancellationToken cancellationToken)
     {
-        var (plan, said, left) = (_plan, new Dictionary<(string?, string), long>(), 20);
-        foreach (var (regarding, reason, message) in plan.Notices)
+        var (plan, said, unsaid) = (_plan, new Dictionary<(string?, string), long>(), new List<Notice>());
+        foreach (var notice in plan.Notices)
         {
-            var key = (regarding.Metadata.Uid, message);
+            var key = (notice.Regarding.Metadata.Uid, notice.Message);
             if (_said.TryGetValue(key, out var at) && time.GetElapsedTime(at) < s_again)
             {
                 said[key] = at;
             }
-            else if (left > 0 && said.TryAdd(key, time.GetTimestamp()))
+            else
             {
-                left--;
+                unsaid.Add(notice);
+            }
+        }
+
+        // Namespaces take turns, so that one with thousands of notices holds up no other's.
+        var inTurns = unsaid.GroupBy(n => n.Regarding.Metadata.Namespace).SelectMany(own => own.Take(EventsPerLook).Index()).OrderBy(n => n.Index).Select(n => n.Item);
+        foreach (var (regarding, reason, message) in inTurns.Take(EventsPerLook))
+        {
+            if (said.TryAdd((regarding.Metadata.Uid, message), time.GetTimestamp()))
+            {
                 events.Event(regarding, "Warning", reason, message);
             }
         }
