@@ -218,6 +218,7 @@ public sealed class IngressHost
         {
             IsComplete = _view.FollowDefinitions() && _view.IngressClasses.IsKnown && _view.Ingresses.IsKnown && _view.OwnServices.IsKnown && _view.HostRecords.IsKnown,
             SeenIngresses = _view.Ingresses.All,
+            SeenGateways = _view.Gateways.All,
         };
         var references = new References(_view, _stock, plan);
         var (ingresses, gateways) = (IngressPlanner.Ours(_view, references), GatewayPlanner.Ours(_view));
@@ -227,12 +228,13 @@ public sealed class IngressHost
         _upstreams.Switches.Update(_view.Switches.Set(isNeeded).Get(null, ClusterView.OwnNamespace)?.Metadata);
         plan.IsComplete &= _view.Services.Set(isNeeded).IsKnown & _view.Slices.Set(isNeeded).IsKnown & _view.Namespaces.Set(gateways.Count > 0).IsKnown;
         _view.BeginPlan();
-        var claims = new HostClaims(ingresses, _view, plan);
+        var claims = new HostClaims(ingresses, gateways, _view, plan);
         IngressPlanner.AddAll(ingresses, claims, _view, references, _stock, plan);
         new GatewayPlanner(_view, references, _stock, plan, _time.GetUtcNow()).Add(gateways);
         if (_options.Acme is { } acme && plan.CertificateUses.Count > 0)
         {
             new CertificatePlanner(acme, _view, claims, references, plan).Add(gateways);
+            ChallengePlanner.Add(plan, acme.Server);
         }
 
         plan.IsComplete &= _view.Nodes.Set(plan.NeedsNodes).IsKnown;

@@ -57,7 +57,7 @@ internal sealed class Pebble : IAsyncDisposable
             await File.WriteAllTextAsync(_folder[name], text, Rig.Token);
         }
 
-        File.SetUnixFileMode(_folder["dns"], UnixFileMode.UserRead | UnixFileMode.UserExecute);
+        File.SetUnixFileMode(_folder["dns"], UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
         await Task.WhenAll(
             RunAsync("pebble", "Listening on", "-config", _folder["config"], "-dnsserver", $"127.0.0.1:{_ports.Dns}"),
             RunAsync(
@@ -81,6 +81,9 @@ internal sealed class Pebble : IAsyncDisposable
         using var response = await client.PostAsync($"http://127.0.0.1:{_ports.Control}/add-a", body, Rig.Token);
         response.EnsureSuccessStatusCode();
     }
+
+    /// <summary>Makes the DNS provider <c>exec</c> fail, as one with wrong credentials does.</summary>
+    public void RevokeDnsAccess() => File.WriteAllText(_folder["dns"], "#!/bin/sh\nexit 1\n");
 
     public async ValueTask DisposeAsync()
     {

@@ -82,7 +82,7 @@ public sealed class RenewalPolicyTests
     public void A_contested_name_stays_with_the_namespace_that_has_its_certificate(string holder, bool isOrdered)
     {
         var log = new OrderLog(s_server, [])
-            .Start(holder, ["a.test"], s_start)
+            .Start(holder, ["a.test"], s_start, contested: ["a.test"])
             .Finish(null)
             .Start("x", ["b.test"], s_start.AddDays(59));
         var wanted = Want(null, "a.test") with { Contested = ["a.test"] };
@@ -90,12 +90,62 @@ public sealed class RenewalPolicyTests
         Assert.Equal(isOrdered, RenewalPolicy.Decide(wanted, log, s_server, s_start.AddDays(60)).Hosts is not null);
     }
 
+    [Fact]
+    public void A_guest_that_is_no_longer_welcome_neither_renews_nor_holds_up_the_owner()
+    {
+        var (log, now) = (
+            new OrderLog(s_server, []).Start("guest", ["a.test"], s_start).Finish(null),
+            s_start.AddDays(60)
+        );
+        var owner = Want(null, "a.test") with { Rivals = new[] { "guest" }.ToLookup(_ => "a.test") };
+        var guest = owner with { Name = new("guest", "tls"), Contested = ["a.test"] };
+
+        log = OrderLog.Read(s_server, log.ToJson());
+
+        Assert.NotNull(RenewalPolicy.Decide(owner, log, s_server, now).Hosts);
+        Assert.Null(RenewalPolicy.Decide(guest, log, s_server, now).Hosts);
+    }
+
+    [Theory]
+    [InlineData("", "*.apps.test apps.test one.apps.test x.one.apps.test", "*.apps.test apps.test x.one.apps.test")]
+    [InlineData("*.apps.test", "*.apps.test one.apps.test", "")]
+    [InlineData("one.apps.test", "*.apps.test one.apps.test", "*.apps.test")]
+    public void A_wildcard_stands_for_the_names_directly_under_it(string present, string named, string ordered)
+    {
+        var secret = present.Length > 0 ? AcmeFixtures.Certificate(s_name, [present], s_start, s_server) : null;
+
+        var renewal = RenewalPolicy.Decide(Want(secret, named.Split(' ')), new(s_server, []), s_server, s_start);
+
+        Assert.Equal(ordered, string.Join(' ', renewal.Hosts ?? []));
+    }
+
+    [Theory]
+    [InlineData(249, 0, true)]
+    [InlineData(250, 0, false)]
+    [InlineData(0, 250, true)]
+    [InlineData(4, 285, true)]
+    [InlineData(5, 245, false)]
+    [InlineData(0, 290, false)]
+    public void One_namespace_can_use_the_total_but_not_the_reserve(int own, int ofOthers, bool isOrdered)
+    {
+        var spaces = Enumerable.Repeat("shop", own).Concat(Enumerable.Repeat("busy", ofOthers));
+        var account = AcmeFixtures.Account(
+            s_server,
+            spaces.Select((space, i) => (space, new[] { $"{i}.test" }, s_start))
+        );
+        var log = OrderLog.Read(s_server, account.Data!["orders.json"]);
+
+        var renewal = RenewalPolicy.Decide(Want(null, "a.test"), log, s_server, s_start.AddHours(1));
+
+        Assert.Equal(isOrdered, renewal.Hosts is not null);
+    }
+
     [Theory]
     [InlineData("")]
     [InlineData("[null, {}]")]
     [InlineData("{\"a\": 1}")]
     public void A_damaged_log_stops_no_order(string json) =>
-        Assert.True(OrderLog.Read(s_server, Encoding.UTF8.GetBytes(json)).NotBefore(["a.test"]) < s_start);
+        Assert.True(OrderLog.Read(s_server, Encoding.UTF8.GetBytes(json)).NotBefore("shop", ["a.test"]) < s_start);
 
     [Theory]
     [MemberData(nameof(ReleasedArchive.Since040), MemberType = typeof(ReleasedArchive))]

@@ -1,5 +1,4 @@
 using System.Security.Cryptography;
-using System.Text;
 using Microsoft.Extensions.Logging;
 using Trireme.Api.Models;
 using Trireme.Api.Models.Core.V1;
@@ -23,8 +22,6 @@ internal sealed class CertificateIssuer(
     TimeProvider time
 )
 {
-    private const string LogKey = "orders.json";
-
     // For the other replicas to learn the hosts, and for a Secret that is applied just after its Ingress.
     private static readonly TimeSpan s_settleTime = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan s_retryInterval = TimeSpan.FromSeconds(15);
@@ -74,20 +71,33 @@ internal sealed class CertificateIssuer(
         return new()
         {
             Metadata = new() { Namespace = ClusterView.OwnNamespace, Name = AcmeSecrets.Account },
-            Data = new() { [AcmeSecrets.AccountKey] = Encoding.ASCII.GetBytes(key.ExportECPrivateKeyPem()) },
+            Data = new() { [AcmeSecrets.AccountKey] = Lego.ExportAccountKey(key) },
         };
     }
 
-    private static Task<Secret> WriteLogAsync(
+    private static Task<Secret> WriteAsync(
         IApiClient client,
         Secret account,
-        OrderLog log,
+        string key,
+        byte[] value,
         CancellationToken cancellationToken
     )
     {
         var changed = account.Clone();
-        changed.Data![LogKey] = log.ToJson();
+        changed.Data![key] = value;
         return client.UpdateAsync(changed, cancellationToken);
+    }
+
+    // A DNS provider that is wrong must not stop what works without it.
+    private static Challenge[] ChallengesOf(WantedCertificate wanted, IReadOnlyList<string> hosts)
+    {
+        if (!wanted.UsesDns)
+        {
+            return [Challenge.Http];
+        }
+
+        var canUseHttp = wanted.IsServed && !hosts.Any(host => host.StartsWith('*'));
+        return canUseHttp ? [Challenge.Dns, Challenge.Http] : [Challenge.Dns];
     }
 
     /// <returns>How long nothing is due unless an object changes.</returns>
@@ -144,18 +154,17 @@ internal sealed class CertificateIssuer(
         return s_retryInterval;
     }
 
-    private OrderLog LogOf(Secret? account) => OrderLog.Read(options.Server, account?.Data?.GetValueOrDefault(LogKey));
-
-    // What has not failed comes first, and renewals before new sites.
+    // Namespaces take turns. Within one, what has not failed comes first, and renewals before new sites.
     private List<Renewal> Decide(Plan plan)
     {
-        var (log, now) = (LogOf(plan.AcmeAccount), time.GetUtcNow());
+        var (log, now) = (OrderLog.Of(options.Server, plan.AcmeAccount), time.GetUtcNow());
         return
         [
             .. plan
                 .Certificates.Where(wanted => !_unsaved.ContainsKey(wanted.Name))
                 .Select(wanted => RenewalPolicy.Decide(wanted, log, options.Server, now))
-                .OrderBy(renewal => (renewal.Problem is not null, renewal.Wanted.Current.Tls is null)),
+                .OrderBy(renewal => log.RecentOrders(renewal.Wanted.Name.Namespace, now))
+                .ThenBy(renewal => (renewal.Problem is not null, renewal.Wanted.Current.Tls is null)),
         ];
     }
 
@@ -167,29 +176,64 @@ internal sealed class CertificateIssuer(
         CancellationToken cancellationToken
     )
     {
-        var (wanted, key) = (renewal.Wanted, account.Data?.GetValueOrDefault(AcmeSecrets.AccountKey));
-        if (AcmeChallenges.ThumbprintOf(key) is null)
+        var (wanted, hosts) = (renewal.Wanted, renewal.Hosts!);
+        if (AcmeChallenges.ThumbprintOf(account.Data?.GetValueOrDefault(AcmeSecrets.AccountKey)) is null)
         {
             throw new ConfigurationException(
                 $"Secret kube-system/{AcmeSecrets.Account} has no P-256 key: delete it to get a new account"
             );
         }
 
-        await lego.CheckAsync(cancellationToken);
-        var log = LogOf(account).Start(wanted.Name.Namespace, renewal.Hosts!, time.GetUtcNow());
-        account = await WriteLogAsync(client, account, log, cancellationToken);
-        string? failure = null;
-        try
+        var version = await lego.CheckAsync(cancellationToken);
+        List<string> failures = [];
+        foreach (var challenge in ChallengesOf(wanted, hosts))
         {
-            _unsaved[wanted.Name] = await lego.OrderAsync(key!, renewal.Hosts!, wanted.UsesDns, cancellationToken);
+            var log = OrderLog
+                .Of(options.Server, account)
+                .Start(wanted.Name.Namespace, hosts, time.GetUtcNow(), [.. hosts.Intersect(wanted.Contested)]);
+            await WriteLogAsync(log);
+            try
+            {
+                _unsaved[wanted.Name] = await ObtainAsync(challenge);
+            }
+            catch (LegoException error)
+            {
+                failures.Add(error.Message);
+                await WriteLogAsync(log.Finish(string.Join(". By HTTP-01: ", failures)));
+                continue;
+            }
+
+            if (failures is [var ofDns])
+            {
+                var message = $"Certificate {wanted.Name.Name} was ordered by HTTP-01, because DNS-01 failed: {ofDns}";
+                events.Event(wanted.User, "Warning", "DnsProviderFailing", message);
+            }
+
             await SaveAsync(client, wanted, cancellationToken);
-        }
-        catch (ConfigurationException error)
-        {
-            failure = error.Message;
+            await WriteLogAsync(log.Finish(null));
+            return;
         }
 
-        await WriteLogAsync(client, account, log.Finish(failure), cancellationToken);
+        async Task WriteLogAsync(OrderLog changed) =>
+            account = await WriteAsync(client, account, OrderLog.Key, changed.ToJson(), cancellationToken);
+
+        async Task<IssuedCertificate> ObtainAsync(Challenge challenge)
+        {
+            var key = account.Data![AcmeSecrets.AccountKey];
+            try
+            {
+                return await lego.OrderAsync(version, key, hosts, challenge, cancellationToken);
+            }
+            catch (LegoException error) when (error.IsAccountUnknown && version == LegoVersion.Five)
+            {
+                key = await lego.RegisterAsync(cancellationToken);
+                account = await WriteAsync(client, account, AcmeSecrets.AccountKey, key, cancellationToken);
+
+                // The replicas answer challenges with the thumbprint of that key.
+                await Task.Delay(s_settleTime, time, cancellationToken);
+                return await lego.OrderAsync(version, key, hosts, challenge, cancellationToken);
+            }
+        }
     }
 
     private async Task SaveAsync(IApiClient client, WantedCertificate wanted, CancellationToken cancellationToken)

@@ -1,4 +1,6 @@
-using System.Text.RegularExpressions;
+using System.Security.Cryptography;
+using System.Text;
+using System.Text.Json.Nodes;
 using Trireme.Api.Documents;
 using Trireme.Primitives;
 using Trireme.Primitives.Processes;
@@ -11,71 +13,97 @@ internal sealed record IssuedCertificate(byte[] Chain, byte[] Key);
 /// <summary>Runs lego, the ACME client, for one order. It keeps no state between orders.</summary>
 /// <param name="options">The account.</param>
 /// <param name="folder">A directory that exists only during an order, and then holds keys.</param>
-internal sealed partial class Lego(AcmeOptions options, string folder)
+internal sealed class Lego(AcmeOptions options, string folder)
 {
-    private const int MaxErrorLength = 500;
+    /// <summary>Variables that take precedence over the environment file. A null value removes one.</summary>
+    public Dictionary<string, string?> Overrides { get; } = new() { ["LEGO_LOG_FORMAT"] = "text" };
 
-    /// <summary>Finds what would fail before the CA is asked, so that it does not count as an order.</summary>
-    /// <exception cref="ConfigurationException">lego or its environment cannot be used.</exception>
-    public async Task CheckAsync(CancellationToken cancellationToken)
+    private string AccountFolder =>
+        Path.Combine(folder, "accounts", options.Server.Authority.Replace(':', '_'), options.Email);
+
+    private string KeyName => $"{options.Email}.key";
+
+    /// <summary>A key in the only form that both versions of lego read.</summary>
+    public static byte[] ExportAccountKey(ECDsa key) => Encoding.ASCII.GetBytes(key.ExportECPrivateKeyPem());
+
+    /// <summary>Null if lego is missing, or of another version.</summary>
+    public async Task<LegoVersion?> FindVersionAsync(CancellationToken cancellationToken)
     {
-        _ = ReadEnvironment();
-
         // Debian's build prints no version. Version 5 has moved this flag behind the command.
-        var help = await new ChildProcess("lego", ["--help"], TimeSpan.FromMinutes(1)).RunAsync(cancellationToken);
-        if (!help.Output.Contains("--accept-tos", StringComparison.Ordinal))
+        if (await ListsFlagAsync("--help"))
         {
-            throw new ConfigurationException("every server needs lego 4: run 'apt-get install lego' there");
+            return LegoVersion.Four;
+        }
+
+        return await ListsFlagAsync("run", "--help") ? LegoVersion.Five : null;
+
+        async Task<bool> ListsFlagAsync(params string[] arguments)
+        {
+            var process = new ChildProcess(options.Program, arguments, TimeSpan.FromMinutes(1));
+            var help = await process.RunAsync(cancellationToken);
+            return help.Output.Contains("--accept-tos", StringComparison.Ordinal);
         }
     }
 
-    /// <exception cref="ConfigurationException">The order failed. The message holds no credential.</exception>
-    public async Task<IssuedCertificate> OrderAsync(
+    /// <summary>Finds what would fail before the CA is asked, so that it does not count as an order.</summary>
+    /// <exception cref="ConfigurationException">lego or its environment cannot be used.</exception>
+    public async Task<LegoVersion> CheckAsync(CancellationToken cancellationToken)
+    {
+        _ = ReadEnvironment();
+        return await FindVersionAsync(cancellationToken)
+            ?? throw new ConfigurationException("every server needs lego 4 or 5: run 'apt-get install lego' there");
+    }
+
+    /// <exception cref="LegoException">The order failed.</exception>
+    public Task<IssuedCertificate> OrderAsync(
+        LegoVersion version,
         byte[] accountKey,
         IReadOnlyList<string> hosts,
-        bool usesDns,
+        Challenge challenge,
         CancellationToken cancellationToken
-    )
-    {
-        try
+    ) =>
+        InFolderAsync(async () =>
         {
-            await PrepareAsync(accountKey, cancellationToken);
-            string[] arguments =
-            [
-                "--accept-tos",
-                $"--path={folder}",
-                $"--email={options.Email}",
-                $"--server={options.Server}",
-                // The first name becomes the common name, which is limited to 64 characters.
-                .. hosts.OrderBy(host => host.Length).Select(host => $"--domains={host}"),
-                // Nothing reads the webroot: see AcmeChallenges.
-                .. usesDns ? [$"--dns={options.DnsProvider}"] : (string[])["--http", $"--http.webroot={folder}"],
-                .. options.Arguments,
-                "run",
-            ];
-            var process = new ChildProcess("lego", arguments, TimeSpan.FromMinutes(usesDns ? 30 : 3));
-            var environment = ReadEnvironment();
-            foreach (var (name, value) in environment)
-            {
-                process.Environment[name] = value;
-            }
-
-            var result = await process.RunAsync(cancellationToken);
-            if (!result.Succeeded)
-            {
-                throw new ConfigurationException(Explain(result, environment.Values));
-            }
+            await WriteAccountAsync(version, accountKey, cancellationToken);
+            await RunAsync(
+                new LegoArguments(options, folder).Order(version, hosts, challenge),
+                TimeSpan.FromMinutes(challenge == Challenge.Dns ? 30 : 3),
+                cancellationToken
+            );
 
             // Not cancelled from here on: the CA has counted the certificate.
             var key = Directory.GetFiles(Path.Combine(folder, "certificates"), "*.key")[0];
-            return new(
+            return new IssuedCertificate(
                 await File.ReadAllBytesAsync(Path.ChangeExtension(key, ".crt"), CancellationToken.None),
                 await File.ReadAllBytesAsync(key, CancellationToken.None)
             );
-        }
-        catch (IOException error)
+        });
+
+    /// <summary>Opens an account and returns its key. Version 5 registers only keys that it has made itself.</summary>
+    /// <exception cref="LegoException">The registration failed.</exception>
+    public Task<byte[]> RegisterAsync(CancellationToken cancellationToken) =>
+        InFolderAsync(async () =>
         {
-            throw new ConfigurationException(error.Message);
+            await RunAsync(new LegoArguments(options, folder).Register(), TimeSpan.FromMinutes(3), cancellationToken);
+            using var key = ECDsa.Create();
+            key.ImportFromPem(await File.ReadAllTextAsync(Path.Combine(AccountFolder, KeyName), cancellationToken));
+            return ExportAccountKey(key);
+        });
+
+    private async Task<T> InFolderAsync<T>(Func<Task<T>> work)
+    {
+        try
+        {
+            RemoveFolder();
+            Directory.CreateDirectory(
+                folder,
+                UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute
+            );
+            return await work();
+        }
+        catch (Exception error) when (error is IOException or ConfigurationException)
+        {
+            throw new LegoException(error.Message);
         }
         finally
         {
@@ -83,28 +111,40 @@ internal sealed partial class Lego(AcmeOptions options, string folder)
         }
     }
 
-    private static string Explain(ProcessResult result, IEnumerable<string> secrets)
+    private async Task RunAsync(string[] arguments, TimeSpan timeout, CancellationToken cancellationToken)
     {
-        var lines = (result.Error ?? "")
-            .Split('\n', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries)
-            .Where(line => !Progress().IsMatch(line))
-            .Select(line => Preamble().Replace(line, ""));
-        var text = secrets
-            .Where(secret => secret.Length >= 8)
-            .Aggregate(string.Join(' ', lines).Trim(), (all, secret) =>
-                all.Replace(secret, "(hidden)", StringComparison.Ordinal)
-            );
-        return string.Concat(text.EnumerateRunes().Take(MaxErrorLength));
+        var process = new ChildProcess(options.Program, arguments, timeout);
+        var environment = ReadEnvironment();
+        foreach (var (name, value) in environment)
+        {
+            process.Environment[name] = value;
+        }
+
+        foreach (var (name, value) in Overrides)
+        {
+            process.Environment[name] = value;
+        }
+
+        var result = await process.RunAsync(cancellationToken);
+        if (!result.Succeeded)
+        {
+            throw LegoException.From(result, environment.Values);
+        }
     }
 
-    // With a key and no account file, lego registers that key. The CA then returns the account that it already has.
-    private async Task PrepareAsync(byte[] accountKey, CancellationToken cancellationToken)
+    // Version 4 registers a key that has no account file, and the CA returns the account if it has one already.
+    // Version 5 would replace such a key. With an account file that has no registration, it looks the key up.
+    private async Task WriteAccountAsync(LegoVersion version, byte[] accountKey, CancellationToken cancellationToken)
     {
-        RemoveFolder();
-        Directory.CreateDirectory(folder, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
-        var keys = Path.Combine(folder, "accounts", options.Server.Authority.Replace(':', '_'), options.Email, "keys");
+        var keys = version == LegoVersion.Four ? Path.Combine(AccountFolder, "keys") : AccountFolder;
         Directory.CreateDirectory(keys);
-        await File.WriteAllBytesAsync(Path.Combine(keys, $"{options.Email}.key"), accountKey, cancellationToken);
+        await File.WriteAllBytesAsync(Path.Combine(keys, KeyName), accountKey, cancellationToken);
+        if (version == LegoVersion.Five)
+        {
+            var account = new JsonObject { ["email"] = options.Email, ["keyType"] = "EC256" };
+            var path = Path.Combine(AccountFolder, "account.json");
+            await File.WriteAllTextAsync(path, account.ToJsonString(), cancellationToken);
+        }
     }
 
     private void RemoveFolder()
@@ -119,12 +159,4 @@ internal sealed partial class Lego(AcmeOptions options, string folder)
         File.Exists(options.EnvironmentFile)
             ? EnvironmentFile.Parse(InputFile.Read(options.EnvironmentFile), "acmeEnvironment")
             : [];
-
-    [GeneratedRegex(@"^\S+ \S+ (\[INFO\]|\[WARN\])")]
-    private static partial Regex Progress();
-
-    [GeneratedRegex(
-        @"^\d{4}/\d\d/\d\d \S+ (Could not obtain certificates:)?|error: one or more domains had a problem:"
-    )]
-    private static partial Regex Preamble();
 }

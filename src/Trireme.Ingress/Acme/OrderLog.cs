@@ -2,6 +2,7 @@ using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json;
 using System.Text.Json.Serialization;
+using Trireme.Api.Models.Core.V1;
 
 namespace Trireme.Ingress.Acme;
 
@@ -28,11 +29,18 @@ internal sealed record Order(
     OrderState State,
     int Attempt,
     string? Error = null
-);
+)
+{
+    /// <summary>Those of its hosts that another namespace owned. Null in the orders of release 0.4.0.</summary>
+    public string[]? Contested { get; init; }
+}
 
 /// <summary>The recent orders of all servers, oldest first, which keep them within Let's Encrypt's rate limits. Pure.</summary>
 internal sealed class OrderLog(Uri server, IReadOnlyList<Order> orders)
 {
+    /// <summary>In the account's Secret.</summary>
+    public const string Key = "orders.json";
+
     // A Secret holds 1 MiB.
     private const int MaxBytes = 600_000;
 
@@ -41,11 +49,25 @@ internal sealed class OrderLog(Uri server, IReadOnlyList<Order> orders)
     private static readonly (int Count, TimeSpan Window) s_duplicates = (4, TimeSpan.FromDays(7));
     private static readonly (int Count, TimeSpan Window) s_total = (250, TimeSpan.FromHours(3));
 
+    // An order cannot be taken back, so some beyond the total are reserved for namespaces that have made few.
+    private static readonly (int Count, TimeSpan Window) s_totalWithReserve = (290, s_total.Window);
+    private static readonly (int Count, TimeSpan Window) s_shareOfReserve = (5, s_total.Window);
+
     private readonly string _server = Digests([$"{server}"])[0];
 
     private IReadOnlyList<Order> Orders => orders;
 
     private IEnumerable<Order> AtServer => Orders.Where(order => order.Server == _server);
+
+    private ILookup<string, Order> ByNamespace => field ??= AtServer.ToLookup(order => order.Namespace);
+
+    private ILookup<string, Order> IssuedByHost =>
+        field ??= Orders
+            .Where(order => order.State == OrderState.Issued)
+            .SelectMany(order => order.Hosts, (order, host) => (order, host))
+            .ToLookup(entry => entry.host, entry => entry.order);
+
+    public static OrderLog Of(Uri server, Secret? account) => Read(server, account?.Data?.GetValueOrDefault(Key));
 
     /// <summary>A damaged log counts as empty, because it must not stop renewals.</summary>
     public static OrderLog Read(Uri server, byte[]? json)
@@ -70,23 +92,27 @@ internal sealed class OrderLog(Uri server, IReadOnlyList<Order> orders)
         return AtServer.LastOrDefault(order => order.Hosts.SequenceEqual(digests));
     }
 
-    /// <summary>The namespace that last got a certificate for a name.</summary>
+    /// <summary>The namespace that has had a name's certificate since before Gateways owned hosts, if any.</summary>
+    /// <remarks>Its renewals pass that right on. An order of an owner, or of its guest, creates no such right.</remarks>
     public string? HolderOf(string host)
     {
         var digest = Digests([host])[0];
-        return Orders
-            .LastOrDefault(order => order.State == OrderState.Issued && order.Hosts.Contains(digest))
-            ?.Namespace;
+        var latest = IssuedByHost[digest].LastOrDefault();
+        return latest?.Contested?.Contains(digest) == false ? null : latest?.Namespace;
     }
 
-    /// <summary>When these names may be ordered next.</summary>
-    public DateTimeOffset NotBefore(IReadOnlyList<string> hosts)
+    /// <summary>How much of the cluster's total a namespace has used.</summary>
+    public int RecentOrders(string space, DateTimeOffset now) =>
+        ByNamespace[space].Count(order => IsRecent(order, now));
+
+    /// <summary>When a namespace may order these names next.</summary>
+    public DateTimeOffset NotBefore(string space, IReadOnlyList<string> hosts)
     {
         var digests = Digests(hosts);
         IEnumerable<DateTimeOffset> limits =
         [
             Latest(hosts) is { } latest ? latest.Time + PauseAfter(latest) : default,
-            Limit(s_total, _ => true),
+            NextPlaceOf(space),
             Limit(s_duplicates, order => order.State != OrderState.Failed && order.Hosts.SequenceEqual(digests)),
             .. digests.Select(host =>
                 Limit(s_failures, order => order.State != OrderState.Issued && order.Hosts.Contains(host))
@@ -95,7 +121,12 @@ internal sealed class OrderLog(Uri server, IReadOnlyList<Order> orders)
         return limits.Max();
     }
 
-    public OrderLog Start(string space, IReadOnlyList<string> hosts, DateTimeOffset now)
+    public OrderLog Start(
+        string space,
+        IReadOnlyList<string> hosts,
+        DateTimeOffset now,
+        IReadOnlyList<string>? contested = null
+    )
     {
         var attempt = Latest(hosts) is { State: not OrderState.Issued } failed ? failed.Attempt + 1 : 1;
         var newest = Orders
@@ -103,16 +134,11 @@ internal sealed class OrderLog(Uri server, IReadOnlyList<Order> orders)
             .Select(same => same.Last())
             .ToHashSet();
         var kept = Orders.Where(order => now - order.Time < Retention(order.State, newest.Contains(order))).ToList();
-
-        // Failures go first, because successes also say who holds a name.
-        var excess = kept.Sum(SizeOf) - MaxBytes;
-        foreach (var order in kept.OrderBy(order => order.State == OrderState.Issued).TakeWhile(_ => excess > 0))
+        var started = new Order(now, _server, space, Digests(hosts), OrderState.Started, attempt)
         {
-            kept.Remove(order);
-            excess -= SizeOf(order);
-        }
-
-        return new(server, [.. kept, new(now, _server, space, Digests(hosts), OrderState.Started, attempt)]);
+            Contested = Digests(contested ?? []),
+        };
+        return new(server, [.. Shortened(kept, now), started]);
     }
 
     /// <summary>Ends the order that was started last.</summary>
@@ -128,6 +154,37 @@ internal sealed class OrderLog(Uri server, IReadOnlyList<Order> orders)
                 },
             ]
         );
+
+    private static bool IsRecent(Order order, DateTimeOffset now) => now - order.Time < s_total.Window;
+
+    // The namespace that takes the most room loses orders first, so that none can push out those of another.
+    private static IEnumerable<Order> Shortened(List<Order> all, DateTimeOffset now)
+    {
+        List<(Order Order, int Size, int Depth)> ranked = [];
+        foreach (var own in Enumerable.Reverse(all).GroupBy(order => order.Namespace))
+        {
+            // Successes are worth more than failures, because they also say who holds a name.
+            var depth = 0;
+            foreach (var order in own.OrderByDescending(one => (IsRecent(one, now), one.State == OrderState.Issued)))
+            {
+                var size = SizeOf(order);
+                depth += size;
+                ranked.Add((order, size, depth));
+            }
+        }
+
+        var excess = ranked.Sum(entry => entry.Size) - MaxBytes;
+        HashSet<Order> dropped = [];
+        foreach (var (order, size, _) in ranked.OrderByDescending(entry => entry.Depth).TakeWhile(_ => excess > 0))
+        {
+            dropped.Add(order);
+            excess -= size;
+        }
+
+        // A recent order loses only its details, because it still counts against the total.
+        return all.Where(order => !dropped.Contains(order) || IsRecent(order, now))
+            .Select(order => dropped.Contains(order) ? order with { Hosts = [], Contested = [], Error = null } : order);
+    }
 
     private static TimeSpan PauseAfter(Order order) =>
         TimeSpan.FromMinutes(
@@ -149,6 +206,17 @@ internal sealed class OrderLog(Uri server, IReadOnlyList<Order> orders)
             (OrderState.Failed, false) => s_total.Window,
             _ => s_duplicates.Window,
         };
+
+    private DateTimeOffset NextPlaceOf(string space)
+    {
+        DateTimeOffset[] inReserve =
+        [
+            Limit(s_totalWithReserve, _ => true),
+            Limit(s_shareOfReserve, order => order.Namespace == space),
+        ];
+        DateTimeOffset[] places = [Limit(s_total, _ => true), inReserve.Max()];
+        return places.Min();
+    }
 
     private DateTimeOffset Limit((int Count, TimeSpan Window) limit, Func<Order, bool> counts) =>
         AtServer.Where(counts).Reverse().ElementAtOrDefault(limit.Count - 1)?.Time + limit.Window ?? default;

@@ -32,19 +32,23 @@ internal static class RenewalPolicy
             return new(wanted, Problem: expires ? problem : null);
         }
 
-        var contested = wanted.Contested.Where(host => log.HolderOf(host) != wanted.Name.Namespace).ToList();
-        var conflict = contested.Count > 0 ? $"another namespace names the host {contested[0]} too" : null;
-        var hosts = wanted.Hosts.Except(contested).ToList();
-        var covered = hosts.Intersect(NamesOf(certificate)).ToList();
+        var (space, permitted, names) = (wanted.Name.Namespace, PermittedHosts(wanted, log), NamesOf(certificate));
+        var conflict = wanted.Hosts.Except(permitted).FirstOrDefault() is { } taken
+            ? $"another namespace names the host {taken} too, and had it first"
+            : null;
+        var hosts = WithoutRedundant(permitted);
+        var covered = WithoutRedundant(
+            permitted.FindAll(host => names.Contains(host) || names.Contains(HostClaims.WildcardOf(host)))
+        );
         var isFromServer =
             wanted.Current.Object?.Metadata.Annotations?.GetValueOrDefault(AcmeSecrets.ServerAnnotation) == $"{server}";
         var isDue = !(isFromServer && remaining > lifetime / 3);
-        if (hosts.Count == 0 || !wanted.IsReachable || (!isDue && covered.Count == hosts.Count))
+        if (hosts.Count == 0 || !wanted.IsReachable || (!isDue && covered.SequenceEqual(hosts)))
         {
             return new(wanted, Problem: conflict);
         }
 
-        var retryAt = log.NotBefore(hosts);
+        var retryAt = log.NotBefore(space, hosts);
         var latest = log.Latest(hosts);
         if (retryAt <= now)
         {
@@ -53,11 +57,28 @@ internal static class RenewalPolicy
 
         // A new name that cannot be validated must not let the others expire.
         var renewsRest =
-            isDue && covered.Count > 0 && latest?.State == OrderState.Failed && log.NotBefore(covered) <= now;
+            isDue && covered.Count > 0 && latest?.State == OrderState.Failed && log.NotBefore(space, covered) <= now;
         var limit =
             retryAt - now > TimeSpan.FromMinutes(5) ? $"the CA's rate limits allow no order before {retryAt:u}" : null;
         return new(wanted, renewsRest ? covered : null, latest?.Error ?? limit ?? conflict) { RetryAt = retryAt };
     }
+
+    /// <summary>The hosts for which a Secret may get a certificate.</summary>
+    public static List<string> PermittedHosts(WantedCertificate wanted, OrderLog log)
+    {
+        return [.. wanted.Hosts.Where(IsPermitted)];
+
+        // Release 0.4.0 did not record the hosts of Gateways, so an Ingress that came later may own one. The Gateway
+        // that has its certificate keeps that. The Ingress gets none, because the Gateway would answer its challenge.
+        bool IsPermitted(string host) =>
+            wanted.Contested.Contains(host)
+                ? log.HolderOf(host) == wanted.Name.Namespace
+                : !wanted.Rivals[host].Any(rival => rival == log.HolderOf(host));
+    }
+
+    // Let's Encrypt refuses an order with both a wildcard and a name under it.
+    private static List<string> WithoutRedundant(List<string> hosts) =>
+        hosts.FindAll(host => host.StartsWith('*') || !hosts.Contains(HostClaims.WildcardOf(host)));
 
     private static List<string> NamesOf(X509Certificate2? certificate)
     {

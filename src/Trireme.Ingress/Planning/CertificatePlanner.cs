@@ -1,10 +1,8 @@
 using System.Net;
-using Trireme.Api;
 using Trireme.Api.Models;
 using Trireme.Api.Routes;
 using Trireme.Client;
 using Trireme.Ingress.Objects;
-using Trireme.Ingress.Routing;
 using Trireme.Ingress.Watching;
 
 namespace Trireme.Ingress.Planning;
@@ -29,13 +27,19 @@ internal sealed record WantedCertificate(
     /// <summary>Whether the CA could validate it yet.</summary>
     public bool IsReachable { get; init; }
 
-    /// <summary>Hosts that another namespace names too.</summary>
+    /// <summary>Whether all its users have an address and are served there, as HTTP-01 needs.</summary>
+    public bool IsServed { get; init; }
+
+    /// <summary>Hosts that another namespace owns, and does not share with this one.</summary>
     public IReadOnlyList<string> Contested { get; init; } = [];
+
+    /// <summary>By host, the namespaces whose Gateways name it without the consent of its owner.</summary>
+    public ILookup<string, string> Rivals { get; init; } = Array.Empty<string>().ToLookup(host => host);
 
     public bool IsForeign => Current.Object is { } secret && !AcmeSecrets.IsManaged(secret);
 }
 
-/// <summary>Decides which Secrets get certificates by ACME, and makes the fronts answer their challenges.</summary>
+/// <summary>Decides which Secrets get certificates by ACME.</summary>
 internal sealed class CertificatePlanner(
     AcmeOptions options,
     ClusterView view,
@@ -54,36 +58,22 @@ internal sealed class CertificatePlanner(
         plan.IsComplete &= view.CertManager.Set(true).IsKnown;
         var account = references.SecretOfCluster(new(ClusterView.OwnNamespace, AcmeSecrets.Account));
         plan.AcmeAccount = account.Object;
-        var gatewayHosts = gateways
-            .SelectMany(gateway => gateway.Spec.Listeners, (gateway, listener) => (listener.Hostname, gateway))
-            .ToLookup(entry => entry.Hostname, entry => entry.gateway.Metadata.Namespace!);
+        var rivals = gateways
+            .SelectMany(HostClaims.HostsOf, (gateway, host) => (Namespace: gateway.Metadata.Namespace!, Host: host))
+            .Distinct()
+            .Where(use => claims.Refusal(use.Namespace, use.Host) is not null)
+            .ToLookup(use => use.Host, use => use.Namespace);
         var secrets = plan
             .CertificateUses.GroupBy(use => use.Secret)
             .Where(uses => uses.All(use => IsAllowed(use.User)));
-        plan.Certificates.AddRange(secrets.Select(uses => Want([.. uses], gatewayHosts)).OfType<WantedCertificate>());
-
-        if (AcmeChallenges.ThumbprintOf(account.Data?.GetValueOrDefault(AcmeSecrets.AccountKey)) is not { } thumbprint)
-        {
-            return;
-        }
-
-        // A front answers only for its own objects, or it would prove its hosts for the order of another namespace.
-        var ordered = plan
-            .Certificates.Where(wanted => !wanted.IsForeign && !wanted.UsesDns)
-            .Select(wanted => wanted.Name)
-            .ToHashSet();
-        foreach (var uses in plan.CertificateUses.Where(use => ordered.Contains(use.Secret)).GroupBy(use => use.Front))
-        {
-            var challenges = new AcmeChallenges(thumbprint, uses.SelectMany(use => use.Hosts));
-            uses.Key.Doors.ForEach(door => door.Challenges = challenges);
-        }
+        plan.Certificates.AddRange(secrets.Select(uses => Want([.. uses], rivals)).OfType<WantedCertificate>());
     }
 
     private static string? ChoiceOf(IKubernetesObject user) => user.Metadata.Annotations?.GetValueOrDefault(Annotation);
 
     private static bool IsDomain(string host) =>
-        (host is ['*', '.', .. var rest] ? rest : host) is var name
-        && NameRules.Dns1123Subdomain(name).Count == 0
+        HostClaims.IsHost(host)
+        && host.TrimStart('*', '.') is var name
         && name.Contains('.', StringComparison.Ordinal)
         && !IPAddress.TryParse(name, out _);
 
@@ -101,19 +91,24 @@ internal sealed class CertificatePlanner(
         return choice is null or HttpOnly && !isOfCertManager;
     }
 
-    private WantedCertificate? Want(List<CertificateUse> uses, ILookup<string, string> gatewayHosts)
+    private WantedCertificate? Want(List<CertificateUse> uses, ILookup<string, string> rivals)
     {
         var (name, user) = (uses[0].Secret, uses[0].User);
         var usesDns = options.DnsProvider is not null && uses.TrueForAll(use => ChoiceOf(use.User) != HttpOnly);
         var named = uses.SelectMany(use => use.Hosts).Distinct().Order(StringComparer.Ordinal).ToList();
-        var hosts = named.Where(host => IsDomain(host) && (usesDns || host[0] != '*')).Take(MaxHosts).ToList();
+        var usable = named.FindAll(host => IsDomain(host) && (usesDns || host[0] != '*'));
+        var wildcards = usable.Where(host => host[0] == '*' && !IsContested(host)).ToHashSet();
+        var hosts = usable.OrderBy(IsUnderWildcard).Take(MaxHosts).Order(StringComparer.Ordinal).ToList();
+        var isServed = uses.TrueForAll(use => use.Front.Addresses.Count > 0 && use.Front.IsServed);
         var wanted = new WantedCertificate(name, user, hosts, references.SecretOfCluster(name))
         {
             UsesDns = usesDns,
-            IsReachable = usesDns || uses.TrueForAll(use => use.Front.Addresses.Count > 0 && use.Front.IsServed),
-            Contested = hosts.FindAll(host => IsContested(host, name.Namespace, gatewayHosts)),
+            IsReachable = usesDns || isServed,
+            IsServed = isServed,
+            Contested = hosts.FindAll(IsContested),
+            Rivals = rivals,
         };
-        if (!wanted.IsForeign && named.Except(hosts).FirstOrDefault() is { } omitted)
+        if (!wanted.IsForeign && named.Except(hosts).FirstOrDefault(host => !IsUnderWildcard(host)) is { } omitted)
         {
             plan.Warn(
                 user,
@@ -124,11 +119,10 @@ internal sealed class CertificatePlanner(
         }
 
         return hosts.Count > 0 || wanted.IsForeign ? wanted : null;
-    }
 
-    // The namespaces with which an Ingress shares its host are no rivals.
-    private bool IsContested(string host, string space, ILookup<string, string> gatewayHosts) =>
-        claims.NamespaceOf(host) is null
-            ? gatewayHosts[host].Any(other => other != space)
-            : gatewayHosts[host].Append(space).Any(user => claims.Refusal(user, host) is not null);
+        bool IsContested(string host) => claims.Refusal(name.Namespace, host) is not null;
+
+        // Such a name takes no place in the order.
+        bool IsUnderWildcard(string host) => !host.StartsWith('*') && wildcards.Contains(HostClaims.WildcardOf(host));
+    }
 }

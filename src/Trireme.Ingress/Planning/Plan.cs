@@ -45,6 +45,9 @@ internal sealed class Plan
     /// <summary>All Ingresses, of whatever class, as they were before any was read: who finds no other in the store may act on what is absent.</summary>
     public IReadOnlyCollection<IKubernetesObject> SeenIngresses { get; init; } = [];
 
+    /// <summary>The same of Gateways.</summary>
+    public IReadOnlyCollection<IKubernetesObject> SeenGateways { get; init; } = [];
+
     /// <summary>False while a watch has not brought its first list: what is missing may exist.</summary>
     public bool IsComplete { get; set; }
 

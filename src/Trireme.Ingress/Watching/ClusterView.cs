@@ -80,7 +80,7 @@ internal sealed class ClusterView
     /// <summary>Those by which traffic arrives.</summary>
     public Followed<Service> OwnServices { get; }
 
-    /// <summary>Which namespace has which hosts of Ingresses.</summary>
+    /// <summary>Which namespace has which hosts.</summary>
     public Followed<ConfigMap> HostRecords { get; }
 
     public Followed<Service> Services { get; }

@@ -250,9 +250,14 @@ internal static class SettingsCommands
         }
 
         var root = parsed.RootCommandResult.Command;
+        var acme = new AcmeValidation(proposal, server.Context.Directory);
         await new SettingsPreflight(server.Context.Directory, TimeProvider.System).RunAsync(
             proposal,
-            (files, config) => ComponentValidation.RunAsync(root, files, config, stop),
+            async (files, config) =>
+            {
+                await ComponentValidation.RunAsync(root, files, config, stop);
+                await acme.RunAsync(files, config, stop);
+            },
             stop
         );
         await new VirtualIpPreflight(server.Context).RunAsync(proposal, stop);
