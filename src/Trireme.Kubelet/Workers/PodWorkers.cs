@@ -53,12 +53,16 @@ internal sealed class PodWorkers(IPodSyncer syncer, TimeProvider time, TimeSpan 
     {
         lock (_lock)
         {
-            if (!_workers.TryGetValue(pod.Uid(), out var worker))
+            if (_workers.TryGetValue(pod.Uid(), out var worker))
             {
-                worker = StartLocked(pod);
+                worker.Kill(grace, failure, removed);
+                return;
             }
 
+            // A worker that runs before it is told would start the pod for a moment.
+            worker = AddLocked(pod);
             worker.Kill(grace, failure, removed);
+            worker.Start();
         }
     }
 
@@ -128,12 +132,13 @@ internal sealed class PodWorkers(IPodSyncer syncer, TimeProvider time, TimeSpan 
         _stopping.Dispose();
     }
 
-    private PodWorker StartLocked(Pod pod)
+    private void StartLocked(Pod pod) => AddLocked(pod).Start();
+
+    private PodWorker AddLocked(Pod pod)
     {
         var worker = new PodWorker(
             pod, syncer, time, syncFrequency, new Random(random.Next()), logger, uid => Finished?.Invoke(uid), _stopping.Token);
         _workers[pod.Uid()] = worker;
-        worker.Start();
         return worker;
     }
 }

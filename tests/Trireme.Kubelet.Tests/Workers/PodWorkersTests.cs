@@ -39,6 +39,21 @@ public sealed class PodWorkersTests : IPodSyncer, IAsyncDisposable
         Assert.Null(_workers.StateOf("uid-1"));
     }
 
+    [Fact]
+    public async Task A_pod_that_is_killed_before_it_was_known_never_starts()
+    {
+        const int Count = 20_000;
+        for (var number = 0; number < Count; number++)
+        {
+            var pod = Pods.Make("a");
+            pod.Metadata.Uid = $"uid-{number}";
+            _workers.Kill(pod, null, null, removed: true);
+        }
+
+        await Eventually.HoldsAsync(() => Steps().Count(step => step == "terminated True") == Count, "all have ended");
+        Assert.DoesNotContain("sync", Steps());
+    }
+
     [Theory]
     [InlineData(1)]
     [InlineData(50)]
