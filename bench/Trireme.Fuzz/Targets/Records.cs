@@ -124,7 +124,8 @@ internal static class Records
             writer.WriteEntry(new UstarTarEntry(TarEntryType.Directory, "./d/"));
         }
 
-        return archive.ToArray();
+        // With the two blocks that end it, the corpus would refuse it as too long.
+        return archive.ToArray()[..^1024];
     }
 
     // Otherwise nearly every change of a header would end at its checksum.
