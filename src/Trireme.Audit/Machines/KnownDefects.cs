@@ -2,7 +2,7 @@ namespace Trireme.Audit.Machines;
 
 /// <summary>What is known to be wrong with the engines and the .NET runtime, as far as it matters to a cluster.</summary>
 /// <remarks>
-/// The bundled engines are free of the <em>defects</em>, so an update mends them and every report warns of them.
+/// The bundled engines are free of the <em>defects</em>, so an update fixes them and every report warns of them.
 /// The <em>advisories</em> may have no fix that a release can bundle yet, so they never change an exit code.
 /// </remarks>
 public static class KnownDefects

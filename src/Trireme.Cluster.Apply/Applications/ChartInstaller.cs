@@ -89,7 +89,7 @@ internal sealed class ChartInstaller(string program, string kubeconfig, string c
             return help;
         }
 
-        // The timeout counts anew for each hook, for the release and for its rollback.
+        // The timeout starts again for each hook, for the release and for its rollback.
         var runLimit = TimeSpan.FromTicks(Math.Max(s_shortestRunLimit.Ticks, 4 * chart.Timeout.Ticks));
 
         // After SIGTERM Helm rolls back, and waits for that. Killed, it would leave the release pending.

@@ -43,12 +43,12 @@ internal sealed class HttpChannel(Uri url, WebhookFormat format, MachineConfig c
     private static async Task<string> ReadStartAsync(HttpResponseMessage response, CancellationToken cancellationToken)
     {
         var (buffer, length) = (new byte[MaxReplyBytes], 0);
-        using var patience = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        patience.CancelAfter(TimeSpan.FromSeconds(2));
+        using var deadline = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        deadline.CancelAfter(TimeSpan.FromSeconds(2));
         try
         {
-            await using var body = await response.Content.ReadAsStreamAsync(patience.Token);
-            while (await body.ReadAsync(buffer.AsMemory(length), patience.Token) is > 0 and var count)
+            await using var body = await response.Content.ReadAsStreamAsync(deadline.Token);
+            while (await body.ReadAsync(buffer.AsMemory(length), deadline.Token) is > 0 and var count)
             {
                 length += count;
                 if (length == buffer.Length)
