@@ -4,7 +4,7 @@ namespace Trireme.Audit.Machines;
 /// <param name="What">What may happen.</param>
 /// <param name="Source">Where it is described.</param>
 /// <param name="MendedIn">
-/// The first sound version of each minor line that was mended, oldest first. Older lines and those in between never
+/// The first sound version of each minor line that was fixed, oldest first. Older lines and those in between never
 /// were; newer ones were born sound.
 /// </param>
 public sealed record EngineDefect(string What, string Source, params IReadOnlyList<Version> MendedIn)
@@ -16,8 +16,8 @@ public sealed record EngineDefect(string What, string Source, params IReadOnlyLi
     public Version? FixFor(Version version)
     {
         var line = new Version(version.Major, version.Minor);
-        var mended = MendedIn.FirstOrDefault(fix => fix >= line);
-        return version < mended ? mended : null;
+        var fixedIn = MendedIn.FirstOrDefault(fix => fix >= line);
+        return version < fixedIn ? fixedIn : null;
     }
 
     /// <summary>One line about an affected version of a program.</summary>
