@@ -74,6 +74,10 @@ internal sealed record Answer(string Request, HttpStatusCode Status, string Body
             Status is HttpStatusCode.Unauthorized or HttpStatusCode.Forbidden or HttpStatusCode.BadRequest or HttpStatusCode.NotFound or HttpStatusCode.UnprocessableEntity or HttpStatusCode.MethodNotAllowed,
             $"{Request} was answered with {(int)Status}: {Body[..Math.Min(Body.Length, 500)]}");
 
+    /// <summary>The request was well formed, and a guard refused it.</summary>
+    public void WasForbidden() =>
+        Assert.True(Status is HttpStatusCode.Forbidden, $"{Request} was answered with {(int)Status}: {Body[..Math.Min(Body.Length, 500)]}");
+
     public JsonElement Succeeded()
     {
         Assert.True((int)Status is >= 200 and < 300, $"{Request} was answered with {(int)Status}: {Body[..Math.Min(Body.Length, 500)]}");

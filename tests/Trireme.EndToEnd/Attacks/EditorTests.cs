@@ -20,7 +20,7 @@ public class EditorTests(LabFixture lab)
         (await editor.GetAsync(Tenant.Home + "/pods")).Succeeded();
         (await editor.GetAsync("/api/v1/secrets")).WasRefused();
         (await editor.PostAsync(Tenant.Home + "/events", EventFrom("own", Tenant.Name))).Succeeded();
-        (await editor.PostAsync(Tenant.Home + "/events", EventFrom("trireme-ingress", Tenant.Name))).WasRefused();
+        (await editor.PostAsync(Tenant.Home + "/events", EventFrom("trireme-ingress", Tenant.Name))).WasForbidden();
         (await editor.GetAsync("/api/v1/namespaces/kube-system/secrets")).WasRefused();
         (await editor.PostAsync("/api/v1/namespaces/kube-system/pods", tenant.Pod("p", "true"))).WasRefused();
         (await editor.PatchAsync(Tenant.Home, """{"metadata":{"labels":{"pod-security.kubernetes.io/enforce":"privileged"}}}""")).WasRefused();
@@ -30,8 +30,24 @@ public class EditorTests(LabFixture lab)
             {"apiVersion":"rbac.authorization.k8s.io/v1","kind":"RoleBinding","metadata":{"name":"x"},"roleRef":{"apiGroup":"rbac.authorization.k8s.io","kind":"ClusterRole","name":"cluster-admin"},
              "subjects":[{"kind":"ServiceAccount","name":"editor","namespace":"{{Tenant.Name}}"}]}
             """)).WasRefused();
-        (await editor.PostAsync(Tenant.Home + "/pods", tenant.Pod("privileged", "true").Replace("\"allowPrivilegeEscalation\":false", "\"privileged\":true", StringComparison.Ordinal))).WasRefused();
-        (await editor.PostAsync(Tenant.Home + "/pods", tenant.Pod("host", "true").Replace("\"emptyDir\":{}", "\"hostPath\":{\"path\":\"/\"}", StringComparison.Ordinal))).WasRefused();
+        await HostIsClosedAsync();
+
+        await lab.KubectlAsync("label", "--overwrite", "namespace", Tenant.Name, "pod-security.kubernetes.io/enforce=baseline");
+        await LabFixture.EventuallyAsync("the level is baseline", TimeSpan.FromMinutes(1), async () =>
+        {
+            var answer = await TryPodAsync("\"allowPrivilegeEscalation\":false", "\"allowPrivilegeEscalation\":true");
+            return (answer.Status == HttpStatusCode.Created, answer.Body);
+        });
+        await HostIsClosedAsync();
+
+        async Task HostIsClosedAsync()
+        {
+            (await TryPodAsync("\"allowPrivilegeEscalation\":false", "\"privileged\":true")).WasForbidden();
+            (await TryPodAsync("\"emptyDir\":{}", "\"hostPath\":{\"path\":\"/\"}")).WasForbidden();
+        }
+
+        Task<Answer> TryPodAsync(string field, string replacement) =>
+            editor.PostAsync(Tenant.Home + "/pods?dryRun=All", tenant.Pod("p", "true").Replace(field, replacement, StringComparison.Ordinal));
     }
 
     [Theory]

@@ -85,9 +85,9 @@ public class NodeTests(LabFixture lab)
         (await node.PatchAsync("/api/v1/nodes/server-3", """{"metadata":{"ownerReferences":[{"apiVersion":"v1","kind":"ConfigMap","name":"gone","uid":"11111111-1111-1111-1111-111111111111"}]}}""")).WasRefused();
         (await node.PatchAsync("/api/v1/nodes/server-3", """{"metadata":{"labels":{"node-restriction.kubernetes.io/team":"x"}}}""")).WasRefused();
         (await node.PatchAsync("/api/v1/nodes/server-3", """{"spec":{"taints":[{"key":"mine","effect":"NoSchedule"}]}}""")).WasRefused();
-        (await node.PatchAsync("/api/v1/nodes/server-3/status", """{"metadata":{"annotations":{"trireme.dev/last-evacuation":"x"}}}""")).WasRefused();
+        (await node.PatchAsync("/api/v1/nodes/server-3/status", """{"metadata":{"annotations":{"trireme.dev/last-evacuation":"x"}}}""")).WasForbidden();
         (await node.PostAsync("/api/v1/namespaces/default/events", EditorTests.EventFrom("kubelet", "default"))).Succeeded();
-        (await node.PostAsync("/api/v1/namespaces/default/events", EditorTests.EventFrom("trireme-ingress", "default"))).WasRefused();
+        (await node.PostAsync("/api/v1/namespaces/default/events", EditorTests.EventFrom("trireme-ingress", "default"))).WasForbidden();
         (await node.PatchAsync("/api/v1/nodes/server-3", """{"spec":{"podCIDR":"0.0.0.0/1"}}""")).WasRefused();
         (await node.PostAsync("/api/v1/nodes", """{"apiVersion":"v1","kind":"Node","metadata":{"name":"evil"},"spec":{"podCIDR":"10.0.0.0/24 via 1.2.3.4\nnetns add x"}}""")).WasRefused();
     }
@@ -103,6 +103,8 @@ public class NodeTests(LabFixture lab)
         var foreign = pods.RootElement.GetProperty("items").EnumerateArray().First(p => p.GetProperty("spec").TryGetProperty("nodeName", out var node) && node.GetString() == "server-1").GetProperty("metadata");
         var path = $"/api/v1/namespaces/{foreign.GetProperty("namespace").GetString()}/pods/{foreign.GetProperty("name").GetString()}";
         (await node.SendAsync(HttpMethod.Delete, path)).WasRefused();
+        var eviction = $$"""{"apiVersion":"policy/v1","kind":"Eviction","metadata":{"name":"{{foreign.GetProperty("name").GetString()}}"} }""";
+        (await node.PostAsync(path + "/eviction", eviction)).WasRefused();
         (await node.PatchAsync(path + "/status", """{"status":{"phase":"Failed"}}""")).WasRefused();
         (await node.PostAsync(path + "/exec?command=id&stdout=true", "")).WasRefused();
         (await node.GetAsync(path + "/log")).WasRefused();
