@@ -348,12 +348,15 @@ public static class KubeletHost
             containers.Set(pleg.RunningContainers);
         });
         await using var quiescer = new Quiescer(pods.Find, cgroups.PodCgroup, cri, freezer, new HookRunner(cri, store, events), time);
+        var usage = new UsageReader(options.NodeName, cri, cgroups, machine, time);
+        var volumeMetrics = new VolumeMetrics(metrics, persistent, paths, time) { OfDrivers = () => csi.Upkeep.Usage, DirectoryOf = volumes.Local.DirectoryOf };
         var endpoints = new KubeletEndpoints(
             pods, statuses, cri, new ContainerLogReader(new LogDirectory(paths.PodLogs), time),
-            new UsageReader(options.NodeName, cri, cgroups, machine, time), machine, metrics, probeMetrics, () => pleg.Unhealthy, time,
+            usage, machine, metrics, probeMetrics, () => pleg.Unhealthy, time,
             streaming?.Invoke(cri))
         {
             Mirror = mirror?.Endpoints,
+            Summary = new StatsSummary(usage, cri, cgroups, machine, volumeMetrics, pods.Find, time),
             Backups = new BackupEndpoints(new VolumeEndpoints(new VolumeCopies(directories, paths, time)), quiescer),
             NodeLogs = options.ServesNodeLogs ? new NodeLogs("/var/log", options.ComponentLogDirectory) : null,
         };
@@ -395,7 +398,7 @@ public static class KubeletHost
             imageCollector.RunAsync,
             stop => mirror?.RunAsync(() => pods.Pods, images.AdoptAsync, stop) ?? Task.CompletedTask,
             logManager.RunAsync,
-            new VolumeMetrics(metrics, persistent, paths, time) { OfDrivers = () => csi.Upkeep.Usage, DirectoryOf = volumes.Local.DirectoryOf }.RunAsync,
+            volumeMetrics.RunAsync,
             eviction.RunAsync,
             stop => budget.RunAsync(events, stop),
             stop => oomGroups.RunAsync(uid => pods.Find(uid) is not null, stop),

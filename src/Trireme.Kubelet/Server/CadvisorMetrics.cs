@@ -26,6 +26,16 @@ internal static class CadvisorMetrics
             ResourceMetrics.Family(text, family.Key.Name, "counter", family.Key.Help, family.Select(s => (s.Labels, (string?)Number(s.Count.Value), (DateTimeOffset?)null)));
         }
 
+        var statuses = new List<(string Labels, ContainerStatus Status)>();
+        foreach (var container in containers.Values)
+        {
+            if (await cri.ContainerStatusAsync(container.Id, cancellationToken) is { } status)
+            {
+                statuses.Add((LabelsOf(container), status));
+            }
+        }
+
+        ContainerLimitMetrics.Append(text, statuses);
         ResourceMetrics.Family(text, "machine_cpu_cores", "gauge", "Number of logical CPU cores.", [("", Number(machine.MilliCpu / 1000), null)]);
         ResourceMetrics.Family(text, "machine_memory_bytes", "gauge", "Amount of memory installed on the machine.", [("", Number(machine.MemoryBytes), null)]);
         response.ContentType = MetricsRegistry.ContentType;

@@ -35,6 +35,9 @@ internal sealed class KubeletEndpoints(
     /// <summary>The image mirror, which authenticates its own clients; null when it is off.</summary>
     public MirrorEndpoints? Mirror { get; init; }
 
+    /// <summary>Serves <c>/stats/summary</c>.</summary>
+    public StatsSummary? Summary { get; init; }
+
     /// <summary>Serves <c>/logs/</c>; null when that is off.</summary>
     public NodeLogs? NodeLogs { get; init; }
 
@@ -57,7 +60,7 @@ internal sealed class KubeletEndpoints(
                 ["metrics", "slis"] => IndicatorsAsync(http),
                 ["metrics", "cadvisor"] => CadvisorMetrics.WriteAsync(http.Response, cri, usage, machine, cancellationToken),
                 ["metrics", "resource"] => ResourceMetrics.WriteAsync(http.Response, usage, cancellationToken),
-                ["stats", "summary"] => StatsSummary.WriteAsync(http.Response, usage, cancellationToken),
+                ["stats", "summary"] when Summary is not null => Summary.WriteAsync(http.Response, cancellationToken),
                 ["logs", .. var path] when NodeLogs is not null => NodeLogs.HandleAsync(http, string.Join('/', path)),
                 ["backup", .. var path] when Backups is not null => Backups.HandleAsync(http, path),
                 ["containerLogs", var ns, var pod, var container] => LogsAsync(http, ns, pod, container),

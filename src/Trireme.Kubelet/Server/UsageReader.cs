@@ -15,7 +15,11 @@ internal readonly record struct Usage(DateTimeOffset Time, TimeSpan? Cpu, long? 
 /// <param name="StartedAt">When it was made; null when the runtime does not say.</param>
 /// <param name="Usage">What it has used since.</param>
 /// <param name="NanoCores">Its use at the moment, where the runtime works it out.</param>
-internal sealed record ContainerUsage(string Name, DateTimeOffset? StartedAt, Usage Usage, ulong? NanoCores);
+internal sealed record ContainerUsage(string Name, DateTimeOffset? StartedAt, Usage Usage, ulong? NanoCores)
+{
+    /// <summary>All that the runtime reported.</summary>
+    public ContainerStats? Stats { get; init; }
+}
 
 /// <param name="Namespace">Namespace.</param>
 /// <param name="Name">Name.</param>
@@ -33,10 +37,6 @@ internal sealed record UsageReport(Usage Node, IReadOnlyList<PodUsage> Pods, str
 internal sealed class UsageReader(string nodeName, ICri cri, ICgroupManager cgroups, Machine machine, TimeProvider time)
 {
     internal string NodeName => nodeName;
-
-    internal (long TotalBytes, long AvailableBytes) Disk => machine.Disk;
-
-    internal long AvailableMemoryBytes => machine.AvailableMemoryBytes;
 
     internal IReadOnlyDictionary<string, long> CountsOf(ContainerStats container) => cgroups.ContainerCounts(Label(container, RuntimeLabels.PodUid), container.Attributes.Id);
 
@@ -94,7 +94,10 @@ internal sealed class UsageReader(string nodeName, ICri cri, ICgroupManager cgro
             stats.Attributes?.Metadata?.Name ?? "",
             begun.TryGetValue(stats.Attributes?.Id ?? "", out var start) && start > DateTimeOffset.UnixEpoch ? start : null,
             new Usage(at, cpu, (long?)stats.Memory?.WorkingSetBytes?.Value),
-            stats.Cpu?.UsageNanoCores?.Value);
+            stats.Cpu?.UsageNanoCores?.Value)
+        {
+            Stats = stats,
+        };
     }
 
     /// <summary>The runtime tells of ended containers too, for their files. One that was restarted would be there twice under one name.</summary>

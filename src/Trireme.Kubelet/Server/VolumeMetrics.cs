@@ -24,7 +24,7 @@ internal sealed class VolumeMetrics(MetricsRegistry metrics, IPersistentVolumes 
         metrics.Gauge("kubelet_volume_stats_inodes_free", "Free inodes in the volume.", s_labels),
     ];
 
-    private List<NamespacedName> _told = [];
+    private volatile Dictionary<NamespacedName, (DateTimeOffset Time, long[] Figures)> _told = [];
 
     /// <summary>What CSI drivers say of their volumes, in the order of the metrics.</summary>
     public Func<IEnumerable<(NamespacedName Claim, long[] Figures)>> OfDrivers { get; init; } = () => [];
@@ -42,15 +42,18 @@ internal sealed class VolumeMetrics(MetricsRegistry metrics, IPersistentVolumes 
         }
     }
 
+    /// <summary>A claim's figures in the order of the metrics; null until it has been counted.</summary>
+    public (DateTimeOffset Time, long[] Figures)? LastCount(NamespacedName claim) => _told.TryGetValue(claim, out var count) ? count : null;
+
     internal void Count()
     {
         List<(NamespacedName Claim, long[] Figures)> present = [.. volumes.Found().Distinct().Select(v => (v.Claim, Figures(v))), .. OfDrivers()];
-        foreach (var gone in _told.Except(present.Select(p => p.Claim)))
+        foreach (var gone in _told.Keys.Except(present.Select(p => p.Claim)))
         {
             Array.ForEach(_families, f => f.Remove(gone.Namespace, gone.Name));
         }
 
-        _told = present.ConvertAll(p => p.Claim);
+        _told = present.DistinctBy(p => p.Claim).ToDictionary(p => p.Claim, p => (time.GetUtcNow(), p.Figures));
         foreach (var volume in present)
         {
             foreach (var (family, value) in _families.Zip(volume.Figures))
