@@ -18,7 +18,7 @@ public static class TransientObjects
             ("", "secrets") => document.Root.GetString("type") == WellKnownSecretTypes.BootstrapToken,
             ("", "configmaps") => metadata.Name == "kube-root-ca.crt",
             ("", "endpoints") => metadata.GetLabel("endpoints.kubernetes.io/managed-by") is not null,
-            ("", "persistentvolumeclaims") => controller?.GetString("kind") == nameof(Models.Core.V1.Pod),
+            ("", "persistentvolumeclaims") => controller is not null && IsTemporaryClaim(metadata, controller),
             ("", "pods") => controller is not null || document.Status?.GetString("phase") is "Succeeded" or "Failed",
             ("apps", "replicasets") => controller?.GetString("apiVersion") == "apps/v1",
             ("batch", "jobs") => controller is not null,
@@ -35,6 +35,16 @@ public static class TransientObjects
 
     public static bool Contains(ResourceInfo resource, ApiDocument document) =>
         Contains(resource.Group, resource.Plural, document);
+
+    // Only the owner can say so. A controller and a data source prove nothing: a database restored from a snapshot has both.
+    private static bool IsTemporaryClaim(DocumentMetadata claim, ApiObject controller) =>
+        (controller.GetString("apiVersion")?.Split('/')[0], controller.GetString("kind")) switch
+        {
+            (_, nameof(Models.Core.V1.Pod)) => true,
+            ("velero.io", "DataUpload") => true,
+            ("volsync.backube", _) => claim.GetLabel("volsync.backube/cleanup") is not null,
+            _ => false,
+        };
 
     private static bool IsSystemRecord(DocumentMetadata metadata) =>
         metadata is { Namespace: "kube-system", Name: { } name }

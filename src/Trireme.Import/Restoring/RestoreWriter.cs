@@ -197,6 +197,14 @@ internal sealed class RestoreWriter(IApiClient client, IReadOnlyList<ImportItem>
         {
             // Its controller has removed it already.
         }
+        catch (ApiException)
+        {
+            // An operator may also replace what it finds without an owner, as CloudNativePG does with its Services.
+            if ((await Reader.FindAsync(item.Path, cancellationToken))?.Metadata.Uid == item.TargetUid)
+            {
+                throw;
+            }
+        }
 
         Task PatchAsync(string field, ApiArray value)
         {
