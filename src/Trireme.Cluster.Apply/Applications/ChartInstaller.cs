@@ -1,5 +1,7 @@
-using System.Security.Cryptography;
-using System.Text;
+using Microsoft.Extensions.Logging.Abstractions;
+using Trireme.Api;
+using Trireme.Client;
+using Trireme.Client.Configuration;
 using Trireme.Primitives;
 using Trireme.Primitives.Processes;
 
@@ -11,13 +13,29 @@ internal sealed class ChartInstaller(string program, string kubeconfig, string c
     private static readonly TimeSpan s_queryTimeout = TimeSpan.FromMinutes(1);
     private static readonly TimeSpan s_shortestRunLimit = TimeSpan.FromMinutes(20);
 
-    private readonly ReleaseRecords _records = new(kubeconfig, context, time);
-
     /// <summary>False too if the cluster does not answer.</summary>
-    public async Task<bool> IsCurrentAsync(ChartApplication chart, CancellationToken stop) =>
-        await StatusAsync(chart, stop) is { Succeeded: true } status
-        && HelmRelease.Parse(status.Output) is { IsDeployed: true } release
-        && release.Description == FingerprintOf(chart);
+    public async Task<bool> IsCurrentAsync(ChartApplication chart, CancellationToken stop)
+    {
+        var status = await StatusAsync(chart, stop);
+        if (
+            !status.Succeeded
+            || HelmRelease.Parse(status.Output) is not { IsDeployed: true } release
+            || !ChartFingerprint.Of(chart).Matches(release)
+        )
+        {
+            return false;
+        }
+
+        try
+        {
+            using var client = await ConnectAsync(stop);
+            return !await new ReleaseObjects(client, chart).IsAnyMissingAsync(release, stop);
+        }
+        catch (Exception e) when (ExpectedFailure.Is(e))
+        {
+            return false;
+        }
+    }
 
     /// <summary>Null too if the cluster does not answer.</summary>
     public async Task<PendingRelease?> FindPendingAsync(ChartApplication chart, CancellationToken stop)
@@ -30,7 +48,8 @@ internal sealed class ChartInstaller(string program, string kubeconfig, string c
 
         try
         {
-            return await ExamineAsync(chart, release, stop);
+            using var client = await ConnectAsync(stop);
+            return await ExamineAsync(client, chart, release, stop);
         }
         catch (Exception e) when (ExpectedFailure.Is(e))
         {
@@ -50,38 +69,31 @@ internal sealed class ChartInstaller(string program, string kubeconfig, string c
             return status;
         }
 
+        using var client = await ConnectAsync(stop);
         var release = status.Succeeded ? HelmRelease.Parse(status.Output) : null;
         if (release is { IsPending: true })
         {
-            if (await ExamineAsync(chart, release, stop) is { IsAbandoned: false } pending)
+            if (await ExamineAsync(client, chart, release, stop) is { IsAbandoned: false } pending)
             {
                 throw new PhaseException(pending.Message);
             }
 
-            await _records.MarkFailedAsync(chart, release, stop);
+            await new ReleaseRecords(client, time).MarkFailedAsync(chart, release, stop);
         }
 
-        return await UpgradeAsync(chart, release, stop);
+        // Helm undoes an install by deleting all its objects, even those that were there before.
+        var isInstall = release is null or { IsUninstalled: true } or { NeedsInstallHooks: true };
+        var mayUndo = !isInstall || !await new ReleaseObjects(client, chart).HasAnyToLoseAsync(stop);
+        return await RunAsync(chart, release, isInstall, mayUndo, stop);
     }
 
-    // A release's description holds it, so a manual upgrade or rollback shows as a difference.
-    private static string FingerprintOf(ChartApplication chart)
-    {
-        var isLocal = Path.IsPathRooted(chart.Chart);
-        string[] chartFiles = Directory.Exists(chart.Chart)
-            ? [.. Directory.GetFiles(chart.Chart, "*", SearchOption.AllDirectories).Order(StringComparer.Ordinal)]
-            : [chart.Chart];
-        using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
-        hash.AppendData(Encoding.UTF8.GetBytes(isLocal ? "" : $"{chart.Repository} {chart.Chart} {chart.Version}"));
-        foreach (var file in isLocal ? chartFiles.Concat(chart.Values) : chart.Values)
-        {
-            hash.AppendData(SHA256.HashData(File.ReadAllBytes(file)));
-        }
-
-        return $"trireme cluster apply {Convert.ToHexStringLower(hash.GetHashAndReset(), 0, 12)}";
-    }
-
-    private async Task<ProcessResult> UpgradeAsync(ChartApplication chart, HelmRelease? release, CancellationToken stop)
+    private async Task<ProcessResult> RunAsync(
+        ChartApplication chart,
+        HelmRelease? release,
+        bool isInstall,
+        bool mayUndo,
+        CancellationToken stop
+    )
     {
         var help = await new ChildProcess(program, ["upgrade", "--help"], s_queryTimeout).RunAsync(stop);
         if (!help.Succeeded)
@@ -97,18 +109,20 @@ internal sealed class ChartInstaller(string program, string kubeconfig, string c
         var mark = new RunMark((release?.Revision ?? 0) + 1, runLimit + gracePeriod);
 
         // Helm 4 fails with this flag on a release that it applies on the client.
-        var usesServerSideApply = release is null or { IsUninstalled: true } or { UsesServerSideApply: true };
+        var usesServerSideApply = isInstall || release is { UsesServerSideApply: true };
+        var undoFlag = Has("--rollback-on-failure") ? "--rollback-on-failure" : "--atomic";
+        string[] verb = release is { NeedsInstallHooks: true }
+            ? ["install", "--replace"]
+            : ["upgrade", "--install", "--reset-values"];
         string?[] arguments =
         [
-            "upgrade",
-            "--install",
+            .. verb,
             "--create-namespace",
-            "--reset-values",
-            Has("--rollback-on-failure") ? "--rollback-on-failure" : "--atomic",
+            mayUndo ? undoFlag : "--wait",
             usesServerSideApply && Has("--force-conflicts") ? "--force-conflicts" : null,
             Has("--labels") ? $"--labels={mark.ToLabel()}" : null,
             $"--timeout={(long)chart.Timeout.TotalSeconds}s",
-            $"--description={FingerprintOf(chart)}",
+            $"--description={ChartFingerprint.Of(chart).Description}",
             chart.Repository is null ? null : $"--repo={chart.Repository}",
             chart.Version is null ? null : $"--version={chart.Version}",
             // helm reads this flag as a line of CSV.
@@ -117,20 +131,44 @@ internal sealed class ChartInstaller(string program, string kubeconfig, string c
             chart.Name,
             chart.Chart,
         ];
-        var helm = new ChildProcess(program, [.. TargetOf(chart), .. arguments.OfType<string>()], runLimit)
+
+        // Helm 3 prefers a local directory to the repository's chart of the same name.
+        var empty = chart.Repository is null ? null : Directory.CreateTempSubdirectory("trireme-helm-");
+        try
         {
-            GracePeriod = gracePeriod,
-        };
-        return await helm.RunAsync(stop);
+            var helm = new ChildProcess(program, [.. TargetOf(chart), .. arguments.OfType<string>()], runLimit)
+            {
+                GracePeriod = gracePeriod,
+                WorkingDirectory = empty?.FullName,
+            };
+            return await helm.RunAsync(stop);
+        }
+        finally
+        {
+            empty?.Delete(recursive: true);
+        }
 
         bool Has(string flag) => help.Output.Contains($" {flag} ", StringComparison.Ordinal);
     }
 
-    private async Task<PendingRelease> ExamineAsync(ChartApplication chart, HelmRelease release, CancellationToken stop)
+    private async Task<PendingRelease> ExamineAsync(
+        ApiClient client,
+        ChartApplication chart,
+        HelmRelease release,
+        CancellationToken stop
+    )
     {
-        var rollback = $"helm {string.Join(' ', TargetOf(chart))} rollback {chart.Name} REVISION";
-        return new(chart, release, await _records.RemainingTimeAsync(chart, release, stop), rollback);
+        var remaining = await new ReleaseRecords(client, time).RemainingTimeAsync(chart, release, stop);
+        return new(chart, release, remaining, $"helm {string.Join(' ', TargetOf(chart))}");
     }
+
+    private async Task<ApiClient> ConnectAsync(CancellationToken stop) =>
+        ApiClient.Create(
+            await Kubeconfig.Load(kubeconfig).SignInAsync(context, stop),
+            NullLoggerFactory.Instance,
+            time,
+            ProductVersion.UserAgent("cluster-apply")
+        );
 
     private Task<ProcessResult> StatusAsync(ChartApplication chart, CancellationToken stop)
     {
@@ -139,5 +177,5 @@ internal sealed class ChartInstaller(string program, string kubeconfig, string c
     }
 
     private string[] TargetOf(ChartApplication chart) =>
-        [$"--kubeconfig={kubeconfig}", $"--kube-context={context}", $"--namespace={chart.Namespace}"];
+        [$"--kubeconfig={Path.GetFullPath(kubeconfig)}", $"--kube-context={context}", $"--namespace={chart.Namespace}"];
 }

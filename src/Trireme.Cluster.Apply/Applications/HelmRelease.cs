@@ -9,10 +9,18 @@ namespace Trireme.Cluster.Applications;
 /// <param name="UsesServerSideApply">Helm 4 keeps the method of the first install, which may have been Helm 3's.</param>
 internal sealed record HelmRelease(int Revision, string Status, string Description, bool UsesServerSideApply)
 {
+    /// <summary>The objects of the revision, as YAML.</summary>
+    public string Manifest { get; private init; } = "";
+
+    /// <summary>Whether it is an install that has not succeeded, and has hooks that an upgrade would skip.</summary>
+    public bool NeedsInstallHooks { get; private init; }
+
     public bool IsDeployed => Status == "deployed";
 
     /// <summary>Helm refuses to upgrade it, whether or not the run that set this is still alive.</summary>
-    public bool IsPending => Status.StartsWith("pending-", StringComparison.Ordinal);
+    public bool IsPending => Status.StartsWith("pending-", StringComparison.Ordinal) || IsUninstalling;
+
+    public bool IsUninstalling => Status == "uninstalling";
 
     public bool IsRollingBack => Status == "pending-rollback";
 
@@ -22,11 +30,26 @@ internal sealed record HelmRelease(int Revision, string Status, string Descripti
     {
         var root = ApiNode.Parse(json).AsObject();
         var info = root?.GetObject("info");
+        var status = info?.GetString("status") ?? "";
+
+        // Only an install sets both times at once.
+        var isInstall = info?.GetString("first_deployed") == info?.GetString("last_deployed");
+        var hasInstallHooks = root?.GetArray("hooks")?.Objects.Any(RunsOnlyOnInstall) == true;
         return new(
             root?.GetInt32("version") ?? 0,
-            info?.GetString("status") ?? "",
+            status,
             info?.GetString("description") ?? "",
             root?.GetString("apply_method") == "ssa"
-        );
+        )
+        {
+            Manifest = root?.GetString("manifest") ?? "",
+            NeedsInstallHooks = isInstall && hasInstallHooks && status is "pending-install" or "failed",
+        };
+    }
+
+    private static bool RunsOnlyOnInstall(ApiObject hook)
+    {
+        var events = hook.GetArray("events")?.Strings.ToHashSet() ?? [];
+        return events.Overlaps(["pre-install", "post-install"]) && !events.Overlaps(["pre-upgrade", "post-upgrade"]);
     }
 }

@@ -6,12 +6,12 @@ namespace Trireme.Cluster.Applications;
 /// <param name="RemainingTime">
 /// How long the Helm that started it may still run. Null if someone else started it, whose limit is unknown.
 /// </param>
-/// <param name="RollbackCommand">For a user who knows that no Helm is running.</param>
+/// <param name="HelmCommand">The start of a command for its cluster and namespace.</param>
 internal sealed record PendingRelease(
     ChartApplication Chart,
     HelmRelease Release,
     TimeSpan? RemainingTime,
-    string RollbackCommand
+    string HelmCommand
 )
 {
     public bool IsAbandoned => RemainingTime <= TimeSpan.Zero;
@@ -22,14 +22,17 @@ internal sealed record PendingRelease(
         get
         {
             var state = $"the release {Chart.Namespace}/{Chart.Name} is {Release.Status}";
-            var byHand = $"If no Helm is running, choose a revision from its history and run '{RollbackCommand}'";
+            var remedy = Release.IsUninstalling
+                ? $"finish deleting it with '{HelmCommand} uninstall {Chart.Name}'"
+                : $"choose a revision from its history and run '{HelmCommand} rollback {Chart.Name} REVISION'";
+            var byHand = $"If no Helm is running, {remedy}";
             return RemainingTime switch
             {
                 null => $"{state}, and another Helm may be at work on it, so it cannot be upgraded. {byHand}",
                 { Ticks: > 0 } time => $"{state}, and an earlier run may still be at work on it. "
                     + $"It can be recovered in {Math.Ceiling(time.TotalMinutes)} min. {byHand}",
                 _ => $"{state} since an interrupted run: revision {Release.Revision} will be marked as failed, "
-                    + "and then upgraded",
+                    + (Release.NeedsInstallHooks ? "and then installed again" : "and then upgraded"),
             };
         }
     }

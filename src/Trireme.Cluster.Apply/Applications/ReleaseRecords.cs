@@ -2,16 +2,13 @@ using System.IO.Compression;
 using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
-using Microsoft.Extensions.Logging.Abstractions;
-using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
-using Trireme.Client.Configuration;
 
 namespace Trireme.Cluster.Applications;
 
 /// <summary>The Secrets in which Helm records the revisions of a release.</summary>
-internal sealed class ReleaseRecords(string kubeconfig, string context, TimeProvider time)
+internal sealed class ReleaseRecords(ApiClient client, TimeProvider time)
 {
     private const string Failed = "failed";
     private const string StatusLabel = "status";
@@ -23,13 +20,18 @@ internal sealed class ReleaseRecords(string kubeconfig, string context, TimeProv
     /// <summary>How long the Helm that left a release pending may still run; null if it was not started here.</summary>
     public async Task<TimeSpan?> RemainingTimeAsync(ChartApplication chart, HelmRelease release, CancellationToken stop)
     {
-        using var client = await ConnectAsync(stop);
-        var record = await FindAsync(client, chart, release.Revision, stop);
+        // An uninstall makes no revision, so the mark does not tell who started it.
+        if (release.IsUninstalling)
+        {
+            return null;
+        }
+
+        var record = await FindAsync(chart, release.Revision, stop);
         var mark = RunMark.Of(record, release.Revision);
         if (release.IsRollingBack)
         {
             // Helm follows a failed upgrade with a rollback in the same run, as the next revision.
-            var upgrade = await FindAsync(client, chart, release.Revision - 1, stop);
+            var upgrade = await FindAsync(chart, release.Revision - 1, stop);
             mark = StatusOf(upgrade) == Failed ? RunMark.Of(upgrade, release.Revision - 1) : null;
         }
 
@@ -44,8 +46,7 @@ internal sealed class ReleaseRecords(string kubeconfig, string context, TimeProv
     /// <exception cref="Primitives.ExpectedException">The record is unreadable, or has changed meanwhile.</exception>
     public async Task MarkFailedAsync(ChartApplication chart, HelmRelease release, CancellationToken stop)
     {
-        using var client = await ConnectAsync(stop);
-        var record = await FindAsync(client, chart, release.Revision, stop);
+        var record = await FindAsync(chart, release.Revision, stop);
         if (record?.Data is not { } data || StatusOf(record) != release.Status)
         {
             throw new PhaseException($"the release {chart.Namespace}/{chart.Name} has changed meanwhile");
@@ -69,12 +70,8 @@ internal sealed class ReleaseRecords(string kubeconfig, string context, TimeProv
         await client.UpdateAsync(record, stop);
     }
 
-    private static Task<Secret?> FindAsync(
-        ApiClient client,
-        ChartApplication chart,
-        int revision,
-        CancellationToken stop
-    ) => client.FindAsync<Secret>(chart.Namespace, $"sh.helm.release.v1.{chart.Name}.v{revision}", stop);
+    private Task<Secret?> FindAsync(ChartApplication chart, int revision, CancellationToken stop) =>
+        client.FindAsync<Secret>(chart.Namespace, $"sh.helm.release.v1.{chart.Name}.v{revision}", stop);
 
     private static string? StatusOf(Secret? record) => record?.Metadata.Labels?.GetValueOrDefault(StatusLabel);
 
@@ -97,12 +94,4 @@ internal sealed class ReleaseRecords(string kubeconfig, string context, TimeProv
 
         return Encoding.ASCII.GetBytes(Convert.ToBase64String(packed.ToArray()));
     }
-
-    private async Task<ApiClient> ConnectAsync(CancellationToken stop) =>
-        ApiClient.Create(
-            await Kubeconfig.Load(kubeconfig).SignInAsync(context, stop),
-            NullLoggerFactory.Instance,
-            time,
-            ProductVersion.UserAgent("cluster-apply")
-        );
 }

@@ -51,7 +51,9 @@ public sealed class ClusterApply : IAsyncDisposable
         }
 
         _gatherer = new FactGatherer(_hosts, release);
-        return await AddApplicationsAsync(await GatherAsync(_gatherer, stop), stop);
+        var plan = await GatherAsync(_gatherer, stop);
+        var canAsk = _facts is { Cluster: not null, KnownClusterId: not null };
+        return await AddApplicationsAsync(plan, _facts.File.Applications, _installer, canAsk, stop);
     }
 
     /// <summary>Carries out a plan without problems, and saves the credentials.</summary>
@@ -126,10 +128,16 @@ public sealed class ClusterApply : IAsyncDisposable
         }
     }
 
-    private async Task<ApplyPlan> AddApplicationsAsync(ApplyPlan plan, CancellationToken stop)
+    internal static async Task<ApplyPlan> AddApplicationsAsync(
+        ApplyPlan plan,
+        IReadOnlyList<Application> applications,
+        ApplicationInstaller installer,
+        bool canAsk,
+        CancellationToken stop
+    )
     {
         var (steps, problems, warnings) = (plan.Steps.ToList(), plan.Problems.ToList(), plan.Warnings.ToList());
-        foreach (var tool in _facts.File.Applications.Select(application => application.Tool).Distinct())
+        foreach (var tool in applications.Select(application => application.Tool).Distinct())
         {
             if (!await ApplicationInstaller.HasToolAsync(tool, stop))
             {
@@ -137,10 +145,9 @@ public sealed class ClusterApply : IAsyncDisposable
             }
         }
 
-        var canAsk = _facts is { Cluster: not null, KnownClusterId: not null };
-        foreach (var application in problems.Count == 0 ? _facts.File.Applications : [])
+        foreach (var application in problems.Count == 0 ? applications : [])
         {
-            if (canAsk && await _installer.IsCurrentAsync(application, stop))
+            if (canAsk && await installer.IsCurrentAsync(application, stop))
             {
                 continue;
             }
@@ -148,7 +155,7 @@ public sealed class ClusterApply : IAsyncDisposable
             steps.Add(new(ApplyAction.Deploy, null, application.Description));
 
             // Not a problem, which would also hold back the steps that repair machines.
-            if (canAsk && await _installer.FindPendingAsync(application, stop) is { } pending)
+            if (canAsk && await installer.FindPendingAsync(application, stop) is { } pending)
             {
                 warnings.Add(new(null, pending.Message));
             }

@@ -64,6 +64,9 @@ internal sealed class ChartCluster : IAsyncDisposable
         set => _isCutOff = value;
     }
 
+    /// <summary>Whether the workstation's deletions fail, as with an admission webhook that denies them.</summary>
+    public bool RefusesDeletions { get; set; }
+
     /// <summary>Cuts the workstation off once Helm has recorded this revision.</summary>
     public int? LastReachableRevision { get; set; }
 
@@ -87,6 +90,9 @@ internal sealed class ChartCluster : IAsyncDisposable
         File.WriteAllText(Folder[$"{edition}.yaml"], $"edition: {edition}");
         return new("web", Namespace, Folder["chart"]) { Values = [Folder[$"{edition}.yaml"]] };
     }
+
+    /// <summary>Adds a file to the chart's templates.</summary>
+    public void AddTemplate(string name, string text) => File.WriteAllText(Folder[$"chart/templates/{name}"], text);
 
     /// <summary>A user's own command.</summary>
     public ChildProcess Helm(string helm, params string[] arguments) =>
@@ -145,6 +151,12 @@ internal sealed class ChartCluster : IAsyncDisposable
             if (IsCutOff)
             {
                 http.Response.StatusCode = (int)HttpStatusCode.BadGateway;
+                return;
+            }
+
+            if (RefusesDeletions && http.Request.Method == "DELETE")
+            {
+                http.Response.StatusCode = (int)HttpStatusCode.Forbidden;
                 return;
             }
 
