@@ -33,7 +33,9 @@ internal sealed class HttpChannel(Uri url, WebhookFormat format, MachineConfig c
             cancellationToken
         );
         var reply = await ReadStartAsync(response, cancellationToken);
-        var detail = $"HTTP {(int)response.StatusCode}" + (reply.Length == 0 ? "" : $": {WithoutSecrets(reply)}");
+        var advice = format.Advise(reply) is { } text ? $" ({text})" : "";
+        var detail =
+            $"HTTP {(int)response.StatusCode}{advice}" + (reply.Length == 0 ? "" : $": {WithoutSecrets(reply)}");
         return response.IsSuccessStatusCode && format.Confirms(reply)
             ? Receipt.Accepted(detail)
             : Receipt.Refused(detail);

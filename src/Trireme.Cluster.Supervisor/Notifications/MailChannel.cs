@@ -29,7 +29,7 @@ internal sealed class MailChannel(MailUrl mail, string to, IPAddress self) : ICh
         await s_connections.WaitAsync(cancellationToken);
         try
         {
-            await client.ConnectAsync(mail.Server.IdnHost, mail.Port, Security(), cancellationToken);
+            await client.ConnectAsync(mail.Server.IdnHost, mail.Port, SecurityOf(mail), cancellationToken);
             if (mail.Login is { } login)
             {
                 await client.AuthenticateAsync(login, cancellationToken);
@@ -53,6 +53,15 @@ internal sealed class MailChannel(MailUrl mail, string to, IPAddress self) : ICh
         }
     }
 
+    /// <summary>A server on port 465 expects TLS at once (RFC 8314), so both sides would wait for the other.</summary>
+    internal static SecureSocketOptions SecurityOf(MailUrl mail) =>
+        mail switch
+        {
+            { IsUnencrypted: true } => SecureSocketOptions.None,
+            { Server.Scheme: "smtps" } or { Port: 465 } => SecureSocketOptions.SslOnConnect,
+            _ => SecureSocketOptions.StartTls,
+        };
+
     // NotSupportedException means that the server lacks STARTTLS or a way to log in.
     private static bool IsOfServer(Exception error) =>
         error
@@ -62,14 +71,6 @@ internal sealed class MailChannel(MailUrl mail, string to, IPAddress self) : ICh
                 or ServiceNotAuthenticatedException
                 or ServiceNotConnectedException
                 or NotSupportedException;
-
-    private SecureSocketOptions Security() =>
-        mail switch
-        {
-            { Server.Scheme: "smtps" } => SecureSocketOptions.SslOnConnect,
-            { IsUnencrypted: true } => SecureSocketOptions.None,
-            _ => SecureSocketOptions.StartTls,
-        };
 
     private MimeMessage Compose(Delivery delivery)
     {

@@ -12,6 +12,9 @@ internal sealed record WebhookFormat(Func<UriBuilder, Delivery, HttpRequestMessa
     /// <summary>Judges the start of a reply with a successful status.</summary>
     public Func<string, bool> Confirms { get; init; } = reply => !WebhookFormats.Denies(reply);
 
+    /// <summary>What the user should change, judging by a reply; null if nothing.</summary>
+    public Func<string, string?> Advise { get; init; } = _ => null;
+
     /// <summary>False where the URL is the credential. The token is meant for another party then.</summary>
     public bool TakesToken { get; init; } = true;
 
@@ -33,7 +36,10 @@ internal static class WebhookFormats
 
     private static readonly WebhookFormat s_generic = new(
         (url, item) => Post(url, AlertPayload.ForWebhook(item).ToString())
-    );
+    )
+    {
+        Advise = reply => IsJsonAtNtfy(reply) ? "ntfy shows this as raw JSON: set notifyFormat=ntfy" : null,
+    };
     private static readonly WebhookFormat s_slack = s_generic with { TakesToken = false };
     private static readonly WebhookFormat s_discord = new(ForDiscord) { TakesToken = false };
 
@@ -74,9 +80,15 @@ internal static class WebhookFormats
             _ => s_generic,
         };
 
-    /// <summary>Recognizes how Slack's and Telegram's APIs and healthchecks fail with status 200.</summary>
+    /// <summary>Recognizes how Slack, Telegram, Teams' connectors and healthchecks fail with status 200.</summary>
     public static bool Denies(string reply) =>
-        WithoutSpace(reply).StartsWith("{\"ok\":false", StringComparison.Ordinal) || reply == "OK (not found)";
+        WithoutSpace(reply).StartsWith("{\"ok\":false", StringComparison.Ordinal)
+        || reply.StartsWith("Webhook message delivery failed", StringComparison.Ordinal)
+        || reply == "OK (not found)";
+
+    // ntfy repeats the message that it has published. With a template, that is text.
+    private static bool IsJsonAtNtfy(string reply) =>
+        HasField(reply, "\"event\":\"message\"") && HasField(reply, "\"message\":\"{\\\"");
 
     // A URL that asks its service to convert Alertmanager's or Slack's format keeps getting that.
     private static string? NameFor(Uri url)

@@ -23,6 +23,8 @@ public sealed class NotifierTests : IAsyncLifetime
     private WebApplication _listener = null!;
     private MachineConfig _config = ServedMachine.Server;
     private string _refused = "";
+    private bool _takesOneEachRound;
+    private long _lastTaken;
     private NotifierState[] _otherAnswers = [];
     private Alert[] _alerts = [new("X", "warning", "a \"problem\"", DateTimeOffset.UnixEpoch)];
 
@@ -40,6 +42,13 @@ public sealed class NotifierTests : IAsyncLifetime
             if (_refused.Any(login.EndsWith))
             {
                 http.Response.Redirect("/login");
+                return;
+            }
+
+            var now = _time.GetUtcNow().Ticks;
+            if (_takesOneEachRound && Interlocked.Exchange(ref _lastTaken, now) == now)
+            {
+                http.Response.StatusCode = (int)HttpStatusCode.TooManyRequests;
                 return;
             }
 
@@ -96,6 +105,20 @@ public sealed class NotifierTests : IAsyncLifetime
 
         Assert.Equal("c firing", Sent);
         Assert.Empty(NotifierState.Warnings(new(_root["a"])));
+    }
+
+    [Fact]
+    public async Task A_receiver_that_limits_its_rate_gets_each_alert_once_and_without_growing_delays()
+    {
+        _takesOneEachRound = true;
+        _alerts = [.. Enumerable.Range(1, 6).Select(node => _alerts[0] with { Subject = $"Node w{node}" })];
+
+        await RunAsync("a", seeing: "a", rounds: 8);
+
+        Assert.Equal(
+            _alerts.Select(alert => alert.Subject),
+            _received.Select(r => r.Body["commonLabels"]!["subject"]!.AsString()).Order(StringComparer.Ordinal)
+        );
     }
 
     [Fact]

@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
+using MailKit.Security;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;
@@ -18,6 +19,7 @@ public sealed class ReceiverTests : IAsyncLifetime
 
     private WebApplication _listener = null!;
     private (int Status, string Body) _reply = (200, "");
+    private bool _neverEndsReply;
     private (string Url, string Login, string Body) _request;
 
     private static CancellationToken Stop => TestContext.Current.CancellationToken;
@@ -39,6 +41,10 @@ public sealed class ReceiverTests : IAsyncLifetime
             );
             http.Response.StatusCode = _reply.Status;
             await http.Response.WriteAsync(_reply.Body, http.RequestAborted);
+            if (_neverEndsReply)
+            {
+                await new TaskCompletionSource().Task.WaitAsync(http.RequestAborted);
+            }
         });
         await _listener.StartAsync(Stop);
     }
@@ -64,6 +70,11 @@ public sealed class ReceiverTests : IAsyncLifetime
     [Theory]
     [InlineData(null, 200, "OK (not found)")]
     [InlineData(null, 200, """{ "ok": false, "error": "channel_not_found" }""")]
+    [InlineData(
+        null,
+        200,
+        "Webhook message delivery failed with error: Microsoft Teams endpoint returned HTTP error 429"
+    )]
     [InlineData("slack", 404, "no_service")]
     [InlineData("discord", 429, """{"message": "You are being rate limited.", "retry_after": 0.3}""")]
     [InlineData("telegram", 400, """{"ok":false,"description":"Bad Request: chat not found"}""")]
@@ -111,6 +122,48 @@ public sealed class ReceiverTests : IAsyncLifetime
         Assert.StartsWith("HTTP 404: Cannot POST /hooks/", receipt.Detail, StringComparison.Ordinal);
         Assert.DoesNotMatch("planted|[\n\u001b]", receipt.Detail);
         Assert.InRange(receipt.Detail.Length, 0, 320);
+    }
+
+    [Fact]
+    public async Task A_reply_is_shown_without_the_token()
+    {
+        _reply = (401, "for-the-webhook has expired");
+
+        var receipt = await SendAsync(null, "/x");
+
+        Assert.Matches("^HTTP 401: .* has expired$", receipt.Detail);
+        Assert.DoesNotContain("for-the-webhook", receipt.Detail, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task An_alert_is_delivered_although_the_reply_never_ends()
+    {
+        (_reply, _neverEndsReply) = ((200, "working"), true);
+
+        var receipt = await SendAsync(null, "/x");
+
+        Assert.Equal((true, "HTTP 200: working"), (receipt.IsAccepted, receipt.Detail));
+    }
+
+    [Theory]
+    [InlineData("""{"id":"a","event":"message","topic":"x","message":"{\"version\":\"4\"}"}""", true)]
+    [InlineData("""{"id":"a","event":"message","topic":"x","message":"From a template"}""", false)]
+    public async Task A_private_ntfy_that_shows_raw_JSON_is_pointed_out(string body, bool isPointedOut)
+    {
+        _reply = (200, body);
+
+        var receipt = await SendAsync(null, "/x");
+
+        Assert.True(receipt.IsAccepted);
+        Assert.Equal(isPointedOut, receipt.Detail.Contains("set notifyFormat=ntfy", StringComparison.Ordinal));
+    }
+
+    [Fact]
+    public async Task Telegram_gets_the_topic_in_the_URL()
+    {
+        await SendAsync("telegram", "/bot1:x?chat_id=-100&message_thread_id=15");
+
+        Assert.Equal("15", Json["message_thread_id"]?.AsString());
     }
 
     [Fact]
@@ -210,6 +263,38 @@ public sealed class ReceiverTests : IAsyncLifetime
         var lines = await serving;
         Assert.Equal("EHLO [127.0.0.1]", lines[0]);
         Assert.Equal(receipt.IsAccepted, lines.Contains("Subject: [firing] TriremeTest in trireme"));
+    }
+
+    [Theory]
+    [InlineData("smtp://mail.test:465", SecureSocketOptions.SslOnConnect)]
+    [InlineData("smtps://mail.test:2465", SecureSocketOptions.SslOnConnect)]
+    [InlineData("smtp://mail.test:25", SecureSocketOptions.StartTls)]
+    public void Port_465_gets_TLS_at_once_under_either_scheme(string server, SecureSocketOptions expected) =>
+        Assert.Equal(expected, MailChannel.SecurityOf(MailUrl.Parse($"{server}?from=a@b&to=c@d")!));
+
+    [Fact]
+    public async Task A_mail_keeps_its_identity_only_when_it_is_retried_and_asks_for_no_automatic_reply()
+    {
+        using var server = new TcpListener(IPAddress.Loopback, 0);
+        server.Start();
+        var url = $"smtp://{server.LocalEndpoint}?from=a@b&to=c@d&tls=off";
+        var receiver = Assert.Single(Receiver.Of(ServedMachine.Server with { NotifyEmail = url }));
+        var start = DateTimeOffset.UnixEpoch;
+        var first = new Delivery(new("X", "critical", "a problem", start), "trireme", false, 1, start);
+        Delivery[] deliveries = [first, first with { Time = start.AddMinutes(1) }, first with { Sequence = 2 }];
+        List<string> identities = [];
+
+        foreach (var delivery in deliveries)
+        {
+            var serving = ServeMailAsync(server);
+            await receiver.SendAsync(delivery, TimeProvider.System, Stop);
+            var lines = await serving;
+            Assert.Contains("Auto-Submitted: auto-generated", lines);
+            identities.Add(lines.Single(line => line.StartsWith("Message-Id: <", StringComparison.Ordinal)));
+        }
+
+        Assert.Equal(identities[0], identities[1]);
+        Assert.NotEqual(identities[0], identities[2]);
     }
 
     // It hangs up after a message, which must still count as delivered.
