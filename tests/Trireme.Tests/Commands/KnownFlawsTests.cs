@@ -42,6 +42,27 @@ public sealed class KnownFlawsTests : IDisposable
         Assert.Equal($"{KnownDefects.AsOf:O}", report.GetProperty("advisoriesAsOf").GetString());
     }
 
+    [Theory]
+    [InlineData("2.1.9", true)]
+    [InlineData("2.3.7", false)]
+    public async Task Check_warns_of_a_flawed_version_and_still_succeeds(string version, bool isFlawed)
+    {
+        File.WriteAllText(
+            _folder["node.yaml"],
+            $$"""
+            apiVersion: v1
+            kind: Node
+            metadata: {name: a}
+            status: {nodeInfo: {containerRuntimeVersion: "containerd://{{version}}"} }
+            """
+        );
+
+        var output = await RunAsync("check", "-f", _folder["node.yaml"], "--ignore", "node-down,one-zone");
+
+        var line = $"Known flaw (as of {KnownDefects.AsOf:O}): containerd {version}: a crafted image can stall";
+        Assert.Equal(isFlawed, output.Contains(line, StringComparison.Ordinal));
+    }
+
     public void Dispose() => _folder.Dispose();
 
     private async Task<string> RunAsync(params string[] arguments)
@@ -49,6 +70,7 @@ public sealed class KnownFlawsTests : IDisposable
         var command = Cli.Command(
             arguments[0] == "engines" ? [.. arguments, "--data-dir", _folder["data"]] : arguments
         );
+        command.Environment["NO_COLOR"] = "1";
         command.Environment["TRIREME_ENGINES"] = _folder["engines"];
         command.Environment["PATH"] = $"{_folder.Path}:{Environment.GetEnvironmentVariable("PATH")}";
         var result = await command.RunAsync(TestContext.Current.CancellationToken);
