@@ -173,6 +173,33 @@ public sealed class UndeleteTests : TwoClusters
         );
     }
 
+    [Theory]
+    [InlineData("other/extra", "{kind: ConfigMap, metadata: {name: extra, namespace: other}}")]
+    [InlineData("shop/extra", "{kind: List, items: [{kind: ConfigMap, metadata: {name: extra}}]}")]
+    public async Task A_release_returns_with_its_objects_in_lists_and_in_other_namespaces(string name, string manifest)
+    {
+        await Api.ApplyAsync("Namespace", "other");
+        await InstallAsync("uninstalled", more: $"---\n{manifest}\n");
+        await Api.ApplyAsync("ConfigMap", name, InRelease);
+        await Api.DeleteAsync("ConfigMap", name);
+        await Api.DeleteAsync("Secret", "sh.helm.release.v1.web.v2");
+
+        await UndeleteAsync("release", "web");
+
+        Assert.NotNull(await Api.FindAsync("ConfigMap", name));
+    }
+
+    [Fact]
+    public async Task Records_of_a_release_in_another_namespace_do_not_return_without_its_objects()
+    {
+        await InstallAsync("uninstalled", target: "other");
+        await Api.DeleteAsync("Secret", "sh.helm.release.v1.web.v2");
+
+        var error = await Assert.ThrowsAsync<ConfigurationException>(() => PlanAsync("release", "web"));
+
+        Assert.Contains("has only its records in shop", error.Message, StringComparison.Ordinal);
+    }
+
     [Fact]
     public async Task A_copy_takes_nothing_from_the_original()
     {
@@ -373,13 +400,14 @@ public sealed class UndeleteTests : TwoClusters
         Assert.Equal("""{"mode":"saved"}""", await Api.FieldAsync("ConfigMap", "settings", "data"));
     }
 
-    private async Task InstallAsync(string status)
+    private async Task InstallAsync(string status, string more = "", string target = "shop")
     {
         const string Manifest =
             "kind: ConfigMap\nmetadata: {name: settings, namespace: shop}\n---\nkind: ClusterRole\nmetadata: {name: reader}\n";
         var release = new ApiObject
         {
-            ["manifest"] = Manifest,
+            ["namespace"] = target,
+            ["manifest"] = Manifest + more,
             ["info"] = new ApiObject { ["status"] = status },
         };
         await Api.ApplyAsync("ConfigMap", "settings", InRelease);

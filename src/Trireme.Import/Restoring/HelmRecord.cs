@@ -32,8 +32,12 @@ internal sealed class HelmRecord
 
     public IReadOnlyList<ApiDocument> Manifest =>
         ConfigurationException.Reading($"The Helm record {_stored.Metadata.Name}", () =>
-            YamlDocuments.ParseAll(_release.Text("manifest"))
+            YamlDocuments.ParseAll(_release.Text("manifest")).SelectMany(ObjectsOf).ToList()
         );
+
+    /// <summary>Whether the release's namespace is not the record's, as with a <c>targetNamespace</c> in Flux.</summary>
+    public bool IsInstalledElsewhere =>
+        _release.Text("namespace") is { Length: > 0 } target && target != _stored.Metadata.Namespace;
 
     private bool IsSecret => _stored.Kind == "Secret";
 
@@ -75,6 +79,12 @@ internal sealed class HelmRecord
         _release.Remove("hooks");
         Save();
     }
+
+    // Helm installs the items of a list, and keeps the list in its manifest.
+    private static IEnumerable<ApiDocument> ObjectsOf(ApiDocument document) =>
+        document.Root.GetArray("items") is { } items && document.Metadata.Name is null or ""
+            ? items.Objects.SelectMany(item => ObjectsOf(new ApiDocument(item)))
+            : [document];
 
     private static byte[] Unzip(byte[] zipped)
     {

@@ -310,7 +310,17 @@ public sealed class TrashSelection(IApiClient client, TimeProvider time)
             );
         }
 
-        var manifest = new HelmRecord(last).Manifest.ToLookup(
+        // Any tenant can write such a record, so it selects nothing there. Alone, it would claim objects that are gone.
+        var revision = new HelmRecord(last);
+        if (revision.IsInstalledElsewhere)
+        {
+            throw new ConfigurationException(
+                $"The release {query.Name} has only its records in {space}: "
+                    + "run 'trireme undelete namespace NAME --since DURATION' for the namespace of its objects"
+            );
+        }
+
+        var manifest = revision.Manifest.ToLookup(
             document => (document.Kind, document.Metadata.Name),
             document => document.Metadata.Namespace is { Length: > 0 } own ? own : space
         );
