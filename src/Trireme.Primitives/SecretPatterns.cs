@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Text.RegularExpressions;
 
 namespace Trireme.Primitives;
@@ -10,6 +11,9 @@ public static partial class SecretPatterns
 
     private const string KeepPrefix = "${keep}" + Mask;
 
+    // Compact JSON, Chinese and Japanese have no spaces.
+    private static readonly SearchValues<char> s_wordBreaks = SearchValues.Create(" \n\t\"。，、");
+
     /// <summary>Shortens text that is not redacted yet, in a time that does not depend on its length.</summary>
     /// <remarks>It cuts between words, because the patterns would not recognize the first half of a credential.</remarks>
     public static string Truncate(string? text, int maxLength)
@@ -19,7 +23,7 @@ public static partial class SecretPatterns
             return text ?? "";
         }
 
-        var lastBreak = text.AsSpan(0, maxLength - 1).LastIndexOfAny(' ', '\n', '\t');
+        var lastBreak = text.AsSpan(0, maxLength - 1).LastIndexOfAny(s_wordBreaks);
         return string.Concat(text.AsSpan(0, lastBreak + 1), "…");
     }
 

@@ -26,6 +26,17 @@ public sealed class SecretPatternsTests
     }
 
     [Theory]
+    [InlineData("""{"code":"QuotaExceeded"},""")]
+    [InlineData("无法连接到数据库，")]
+    public void A_long_message_without_spaces_keeps_its_start(string part)
+    {
+        var cut = SecretPatterns.Truncate(string.Concat(Enumerable.Repeat(part, 100)), 400);
+
+        Assert.StartsWith(part, cut, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("""{"password":"ZZ,ZZ","url":"postgres://app:ZZ,ZZ@db"}""")]
     [InlineData("postgres://app:ZZZZZZ@db/shop")]
     [InlineData("password=\"ZZ ZZ ZZ\"")]
     [InlineData("password='ZZ ZZ ZZ'")]
