@@ -13,6 +13,9 @@ internal sealed class OutageTracker(TimeProvider time, IEnumerable<Outage> inher
     // Further places for nodes, storage and namespaces that have none, so that one namespace cannot take all.
     private const int Reserve = 10;
 
+    // One failing registry can reach every namespace, and a node that is lost meanwhile needs an alert of its own.
+    private const int ReserveForNamespaces = 7;
+
     private static readonly TimeSpan s_window = TimeSpan.FromMinutes(10);
 
     // After a longer gap this process was stalled, and its caches may be behind.
@@ -75,8 +78,7 @@ internal sealed class OutageTracker(TimeProvider time, IEnumerable<Outage> inher
 
             if (!Continues(head, open))
             {
-                var mayUseReserve = group.Key.Namespace.Length == 0 || !served.Contains(group.Key.Namespace);
-                head.IsSummarized |= room + (mayUseReserve ? Reserve : 0) <= 0;
+                head.IsSummarized |= room + ReserveOf(group.Key, served) <= 0;
                 if (head.IsSummarized)
                 {
                     summarized.Add(head);
@@ -100,6 +102,14 @@ internal sealed class OutageTracker(TimeProvider time, IEnumerable<Outage> inher
 
         return _open = [.. outages];
     }
+
+    private static int ReserveOf(Subject subject, HashSet<string> served) =>
+        subject.Namespace switch
+        {
+            "" => Reserve,
+            var space when served.Contains(space) => 0,
+            _ => ReserveForNamespaces,
+        };
 
     private static bool Continues(SymptomHistory history, Outage? open) =>
         open is not null && open.Alert == Outage.AlertOf(history.Latest.Kind);

@@ -126,7 +126,26 @@ public sealed class OutageTrackerTests
         Assert.Equal(["Node n1", "Deployment team-10/web"], _started.Skip(11));
 
         Pass(130, [.. storm, .. others, s_node]);
-        Assert.Equal(21, _started.Count);
+        Assert.Equal(18, _started.Count);
+    }
+
+    [Fact]
+    public void A_storm_in_many_namespaces_leaves_places_for_nodes()
+    {
+        var storm = Enumerable
+            .Range(0, 30)
+            .Select(number => new Symptom(new("Deployment", $"team-{number}", "web"), s_web.Cause, s_web.Kind))
+            .ToArray();
+        var nodes = Enumerable
+            .Range(1, 5)
+            .Select(number => $"n{number}")
+            .Select(name => new Symptom(Subject.OfNode(name), new(Cause.NodeLost, "lost", name), s_node.Kind));
+        Pass(130, storm);
+        _started.Clear();
+
+        Pass(70, [.. storm, .. nodes]);
+
+        Assert.Equal(["Node n1", "Node n2", "Node n3"], _started);
     }
 
     [Fact]
