@@ -92,7 +92,9 @@ internal static class ServerListener
 
         private static SslServerAuthenticationOptions Create(CertificateWithChain pair) => new()
         {
-            ServerCertificateContext = SslStreamCertificateContext.Create(pair.Certificate, pair.Chain, offline: true),
+            // With the machine's roots, .NET would end the chain at the first one and drop the cross-signed ones that older clients need.
+            ServerCertificateContext = SslStreamCertificateContext.Create(
+                pair.Certificate, pair.Chain, offline: true, SslCertificateTrust.CreateForX509Collection([pair.Certificate])),
             EnabledSslProtocols = SslProtocols.Tls12 | SslProtocols.Tls13,
             ApplicationProtocols = s_protocols,
 

@@ -48,6 +48,19 @@ public sealed class IngressRestrictionTests
     }
 
     [Fact]
+    public async Task An_administrator_restores_its_events_and_they_hold_up_no_deletion_of_their_namespace()
+    {
+        const string Events = "/api/v1/namespaces/default/events";
+        await using var api = await new RegistryHarness().WithNamespaceAsync();
+        (await api.PostAsync(Events, """{"metadata":{"name":"e"},"involvedObject":{"namespace":"default"},"source":{"component":"trireme-ingress"}}""")).Demand(201);
+
+        api.Allows = question => question.Verb != "impersonate";
+        api.User = new UserInfo("system:kube-controller-manager");
+        (await api.DeleteAsync(Events)).Demand(200);
+        (await api.GetAsync(Events + "/e")).Demand(404);
+    }
+
+    [Fact]
     public async Task The_ingress_writes_only_the_Secrets_of_automatic_HTTPS()
     {
         const string Secrets = "/api/v1/namespaces/default/secrets";

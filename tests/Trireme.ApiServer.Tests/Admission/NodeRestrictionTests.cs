@@ -89,6 +89,20 @@ public sealed class NodeRestrictionTests
         (await api.MergeAsync(Nodes + "/a/status", """{"metadata":{"annotations":{"other":"y"}}}""")).Demand(200);
     }
 
+    // A kubelet reads again after a conflict, and not after a refusal.
+    [Fact]
+    public async Task A_status_from_before_an_evacuation_is_a_conflict_and_passes_once_it_is_read_again()
+    {
+        await using var api = await WithNodeAsync();
+        var stale = (await api.GetAsync(Nodes + "/a")).Body.GetRawText();
+        api.User = new UserInfo("system:kube-controller-manager");
+        (await api.MergeAsync(Nodes + "/a", """{"metadata":{"annotations":{"trireme.dev/last-evacuation":"x"}}}""")).Demand(200);
+
+        api.User = Node("a");
+        (await api.PutAsync(Nodes + "/a/status", stale)).Demand(409);
+        (await api.PutAsync(Nodes + "/a/status", (await api.GetAsync(Nodes + "/a")).Body.GetRawText())).Demand(200);
+    }
+
     [Theory]
     [InlineData("""{"metadata":{"name":"b","ownerReferences":[{"apiVersion":"v1","kind":"Namespace","name":"gone","uid":"u"}]}}""")]
     [InlineData("""{"metadata":{"name":"b","labels":{"node-restriction.kubernetes.io/trusted":"yes"}}}""")]
