@@ -235,6 +235,7 @@ public sealed class TestCluster : IAsyncDisposable
             {
                 LeaderElect = false, HealthPort = null, Controllers = _options.Controllers, RootCaFile = _credentials.AuthorityFile, WatchHalts = HaltWatch.ByClockAlone,
                 EmulatedVersion = _options.Emulated, NodeOutages = nodes.Count > 0 ? new NodePower(_own.Value, nodes, Clock).OutagesAsync : null,
+                RecordsOutages = _options.RecordsTimeline,
             };
             yield return stop => Task.Run(() => ControllerManager.RunAsync(options, _own.Value, loggers, Clock, stop), stop);
         }

@@ -32,4 +32,7 @@ public sealed record TestClusterOptions
 
     /// <exception cref="FormatException"><see cref="KubernetesVersion"/> is none that is served.</exception>
     internal EmulatedVersion Emulated => EmulatedVersion.Parse(KubernetesVersion);
+
+    /// <summary>Whether the timeline is recorded, as in a real cluster. It reads more of the tenants' text than any other controller.</summary>
+    internal bool RecordsTimeline { get; init; }
 }

@@ -63,7 +63,7 @@ public sealed class LargestObjectsTests
     [Fact]
     public async Task A_rollout_and_a_failover_proceed_beside_the_largest_legal_objects()
     {
-        await using var cluster = await TestCluster.StartAsync(new() { Nodes = 3 }, Stop);
+        await using var cluster = await TestCluster.StartAsync(new() { Nodes = 3, RecordsTimeline = true }, Stop);
         await cluster.ApplyAsync("{apiVersion: v1, kind: Namespace, metadata: {name: greedy}}", Stop);
         await ReleaseAsync(cluster, "first");
 
@@ -78,6 +78,18 @@ public sealed class LargestObjectsTests
         }
 
         Assert.InRange(sizes.Count(size => size >= 250_000), 50, int.MaxValue);
+
+        // A full run costs a quadratic parser 64 times as much as a mixed one. Events are cheap to try it with.
+        sizes.Clear();
+        foreach (var kind in (string[])["Deployment", "Ingress", "Node"])
+        {
+            foreach (var unit in s_units)
+            {
+                sizes.Add(await CreateLargestAsync(cluster, "api/v1/events", text => Warning(kind, unit, text.Length)));
+            }
+        }
+
+        Assert.Equal(s_sizes[0], sizes[0]);
         var node = (await ReleaseAsync(cluster, "second")).Spec.NodeName;
         await cluster.ApplyAsync(
             $$"""{apiVersion: v1, kind: Node, metadata: {name: {{node}}, annotations: {trireme.dev/powered-off: 'true'} } }""",
@@ -91,6 +103,20 @@ public sealed class LargestObjectsTests
 
     private static string Workload(string field, string restart) =>
         $$"""{"spec": { {{field}}, "template": {{Template.Replace("RESTART", restart, StringComparison.Ordinal)}} } }""";
+
+    private static JsonObject Warning(string kind, string unit, int size) =>
+        new()
+        {
+            ["type"] = "Warning",
+            ["reason"] = "Failed",
+            ["message"] = new StringBuilder().Insert(0, unit, size / unit.Length).ToString(),
+            ["involvedObject"] = new JsonObject
+            {
+                ["kind"] = kind,
+                ["namespace"] = "greedy",
+                ["name"] = "o0",
+            },
+        };
 
     private static List<JsonNode> LeavesOf(JsonNode node) =>
         node switch
