@@ -66,7 +66,50 @@ public sealed class AcmeOwnerTests : AcmeScenario
         Assert.Equal(1, Pebble.Orders);
     }
 
-    private async Task<string> ApplyGatewayAsync(string? space, params string[] hosts)
+    [Fact]
+    public async Task An_ingress_that_owns_the_host_of_such_a_gateway_needs_its_consent_even_after_a_renewal()
+    {
+        await StartAsync(dns: "exec");
+        var holder = await Rig.NewNamespaceAsync();
+        Rig.Api.Seed(
+            AcmeFixtures.Account(Pebble.Account.Server, [(holder, ["plain.test"], DateTimeOffset.UtcNow.AddDays(-70))])
+        );
+        await ApplyAsync("share", "plain.test", "trireme.dev/share-hosts-with: '*', trireme.dev/acme: 'false'");
+
+        // With a second host, no pause after the Gateway's order hides a mistake.
+        string[] hosts = ["plain.test", "www.plain.test"];
+        await ApplyGatewayAsync(holder, hosts);
+        await HasNamesAsync("tls", "plain.test www.plain.test", holder);
+        await ApplyAsync("secure", "plain.test");
+        await Eventually.HoldsAsync(
+            () =>
+                NamesIn("secure").Length > 0
+                || Rig.Api.PeekAll<Event>(Space).Any(e => e.Reason == "CertificateFailing"),
+            "the Ingress was judged"
+        );
+        Assert.Empty(NamesIn("secure"));
+
+        await ApplyGatewayAsync(holder, hosts, $"annotations: {{trireme.dev/share-hosts-with: {Space}}}");
+        await HasNamesAsync("secure", "plain.test");
+    }
+
+    [Fact]
+    public async Task A_gateway_without_an_address_does_not_stop_the_renewal_of_a_secret_that_it_shares()
+    {
+        var secure = await StartAsync();
+        await ApplyGatewayAsync(Space, "new.test");
+        await Rig.VisitorAsync(Space, GatewayFront);
+        await Pebble.MisdirectAsync("new.test");
+        await ApplyAsync("shop", "shop.test", secret: "tls");
+
+        SeedCertificate("tls", "shop.test", isOurs: true);
+
+        await ServesAsync(secure, "shop.test");
+    }
+
+    private Task<string> ApplyGatewayAsync(string? space, params string[] hosts) => ApplyGatewayAsync(space, hosts, "");
+
+    private async Task<string> ApplyGatewayAsync(string? space, string[] hosts, string metadata)
     {
         space ??= await Rig.NewNamespaceAsync();
         await Rig.InstallGatewayApiAsync();
@@ -74,7 +117,13 @@ public sealed class AcmeOwnerTests : AcmeScenario
             $$"""{name: {{host}}, port: 443, protocol: HTTPS, hostname: {{host}}, tls: {certificateRefs: [{name: tls}]} }"""
         );
         var all = string.Join(", ", listeners.Prepend("{name: http, port: 80, protocol: HTTP}"));
-        await Rig.ApplyAsync("Gateway", space, "g", $"spec: {{gatewayClassName: trireme, listeners: [{all}]}}");
+        await Rig.ApplyAsync(
+            "Gateway",
+            space,
+            "g",
+            $"spec: {{gatewayClassName: trireme, listeners: [{all}]}}",
+            metadata
+        );
         return space;
     }
 }

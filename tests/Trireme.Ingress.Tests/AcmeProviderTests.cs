@@ -21,6 +21,29 @@ public sealed class AcmeProviderTests : AcmeScenario
     }
 
     [Fact]
+    public async Task Beside_a_wildcard_a_wrong_provider_does_not_stop_the_names_that_work_by_http()
+    {
+        await StartAsync(dns: "typo");
+
+        await ApplyHostsAsync("apps", "*.apps.test", "apps.test", "one.apps.test");
+
+        await HasNamesAsync("apps", "apps.test one.apps.test");
+        await ReportsAsync("apps", "CertificateFailing", "unrecognized DNS provider");
+    }
+
+    [Fact]
+    public async Task A_wildcard_with_its_apex_and_a_domain_outside_the_zones_get_their_certificates()
+    {
+        await StartAsync(dns: "exec");
+
+        await ApplyHostsAsync("apps", "*.apps.test", "apps.test");
+        await ApplyHostsAsync("customer", "customer.test");
+
+        await HasNamesAsync("apps", "*.apps.test apps.test");
+        await HasNamesAsync("customer", "customer.test");
+    }
+
+    [Fact]
     public async Task A_wildcard_is_ordered_without_the_names_under_it_however_many_they_are()
     {
         await StartAsync(dns: "exec");

@@ -85,6 +85,14 @@ public abstract class AcmeScenario : IAsyncDisposable
             $"annotations: {{{annotations}}}"
         );
 
+    /// <summary>An Ingress and its Secret have this name.</summary>
+    private protected Task<string> ApplyHostsAsync(string name, params string[] hosts)
+    {
+        var rules = string.Join(", ", hosts.Select(host => $"{{host: '{host}'}}"));
+        var spec = $"spec: {{ingressClassName: trireme, tls: [{{secretName: {name}}}], rules: [{rules}]}}";
+        return Rig.ApplyAsync("Ingress", Space, name, spec);
+    }
+
     private protected static Task ServesAsync(Visitor visitor, string host) =>
         Rig.BecomesAsync("issued", async () =>
             await visitor.HandshakeAsync(host) is "refused" or "seeded" ? "not yet" : "issued"
@@ -119,12 +127,18 @@ public abstract class AcmeScenario : IAsyncDisposable
             $"{name} reports {text}"
         );
 
-    private protected void SeedCertificate(string name, string host, bool isOurs, string annotation = "note")
+    private protected void SeedCertificate(
+        string name,
+        string hosts,
+        bool isOurs,
+        string annotation = "note",
+        int age = 85
+    )
     {
         var secret = AcmeFixtures.Certificate(
             new NamespacedName(Space, name),
-            [host],
-            DateTimeOffset.UtcNow.AddDays(-85),
+            hosts.Split(' '),
+            DateTimeOffset.UtcNow.AddDays(-age),
             Pebble.Account.Server
         );
         secret.Metadata.Annotations![annotation] = "x";

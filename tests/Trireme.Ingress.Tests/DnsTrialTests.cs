@@ -1,6 +1,7 @@
 using Trireme.Ingress.Acme;
 using Trireme.Primitives;
 using Trireme.TestKit;
+using Trireme.TestKit.Network;
 
 namespace Trireme.Ingress.Tests;
 
@@ -14,6 +15,17 @@ public sealed class DnsTrialTests : IDisposable
     [Fact]
     public async Task A_provider_with_its_credentials_passes() =>
         Assert.Equal(DnsTrialResult.Passed, await TryAsync("exec", "EXEC_PATH=/bin/false", "--dns.disable-cp"));
+
+    [Fact]
+    public async Task A_proxy_a_private_CA_and_an_external_account_do_not_disturb_it()
+    {
+        var proxy = $"http://127.0.0.1:{FreePort.Next()}";
+        var environment = $"EXEC_PATH=/bin/false\nHTTPS_PROXY={proxy}\nLEGO_CA_CERTIFICATES={_folder["root.crt"]}";
+
+        var result = await TryAsync("exec", environment, "--eab", "--kid=id", "--hmac=c2VjcmV0c2VjcmV0");
+
+        Assert.Equal(DnsTrialResult.Passed, result);
+    }
 
     [Theory]
     [InlineData("cloudflare", "", "cloudflare")]

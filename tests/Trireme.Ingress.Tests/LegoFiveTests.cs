@@ -28,7 +28,7 @@ public sealed class LegoFiveTests : AcmeScenario
             *--server=*) host=$(echo "$flag" | cut -d/ -f3 | tr : _) ;;
             register--dns* | *--dns.disable-cp) fail "flag provided but not defined: $flag" ;;
             *--dns.propagation.*) continue ;;
-            *--domains=bad.test) fail 'obtain certificate:\n\tthe CA said \"no\"' ;;
+            *--domains=bad.test) fail 'obtain certificate:\n\t[bad.test: the CA said \"no\"]' ;;
           esac
           set -- "$@" "$flag"
         done
@@ -57,12 +57,11 @@ public sealed class LegoFiveTests : AcmeScenario
         var secure = await ServeAsync(Pebble.Account with { Program = folder["lego"] });
 
         await ApplyAsync("one", "one.test");
-        await ApplyAsync("two", "two.test");
-        await ApplyAsync("wrong", "bad.test");
+        await ApplyHostsAsync("two", "bad.test", "two.test");
 
         await ServesAsync(secure, "one.test");
         await ServesAsync(secure, "two.test");
-        await ReportsAsync("wrong", "CertificateFailing", "wrong: obtain certificate: the CA said \"no\"");
+        await ReportsAsync("two", "CertificateFailing", "two: obtain certificate: [bad.test: the CA said \"no\"]");
         var accounts = await File.ReadAllLinesAsync(folder["lego.accounts"], Rig.Token);
         Assert.Single(accounts, line => line == "-----BEGIN PUBLIC KEY-----");
 

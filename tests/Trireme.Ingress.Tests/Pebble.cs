@@ -8,6 +8,7 @@ using Trireme.TestKit.Network;
 namespace Trireme.Ingress.Tests;
 
 /// <summary>Let's Encrypt's test CA and its DNS server, on loopback. Every name resolves to loopback too.</summary>
+/// <remarks>The CA refuses <c>shop.local</c>, and the DNS provider does not have the zone <c>customer.test</c>.</remarks>
 internal sealed class Pebble : IAsyncDisposable
 {
     private readonly TempDirectory _folder = new();
@@ -44,11 +45,18 @@ internal sealed class Pebble : IAsyncDisposable
             ["key"] = key.ExportPkcs8PrivateKeyPem(),
             ["config"] = $$"""
                 {"pebble": {"listenAddress": "127.0.0.1:{{_ports.Acme}}", "httpPort": {{httpPort}},
+                "domainBlocklist": ["shop.local"],
                 "certificate": "{{_folder["crt"]}}", "privateKey": "{{_folder["key"]}}"} }
                 """,
-            ["environment"] = $"LEGO_CA_CERTIFICATES={_folder["crt"]}\nEXEC_PATH={_folder["dns"]}\nNO_PROXY=*\n",
+            ["environment"] = $"""
+                LEGO_CA_CERTIFICATES={_folder["crt"]}
+                EXEC_PATH={_folder["dns"]}
+                EXEC_SEQUENCE_INTERVAL=1
+                NO_PROXY=*
+                """,
             ["dns"] = $$"""
                 #!/bin/sh
+                case $2 in *.customer.test.) exit 1 ;; esac
                 exec curl -fsS --noproxy '*' -d "{\"host\": \"$2\", \"value\": \"$3\"}" 127.0.0.1:{{_ports.Control}}/set-txt
                 """,
         };

@@ -77,6 +77,53 @@ public sealed class RenewalPolicyTests
     }
 
     [Theory]
+    [InlineData(86, "")]
+    [InlineData(88, "a.test")]
+    public void A_name_that_fails_keeps_its_certificate_until_shortly_before_the_end(int age, string ordered)
+    {
+        string[] hosts = ["a.test", "b.test"];
+        var (wanted, now) = (
+            Want(AcmeFixtures.Certificate(s_name, hosts, s_start, s_server), hosts),
+            s_start.AddDays(age)
+        );
+        var log = new OrderLog(s_server, []).Start("shop", hosts, now).Finish("timeout", ["b.test"]);
+
+        var renewal = RenewalPolicy.Decide(wanted, OrderLog.Read(s_server, log.ToJson()), s_server, now);
+
+        Assert.Equal((ordered, "timeout"), (string.Join(' ', renewal.Hosts ?? []), renewal.Problem));
+    }
+
+    [Fact]
+    public void Names_that_fail_one_after_another_do_not_use_up_the_attempts_of_the_others()
+    {
+        var (wanted, log) = (
+            Want(null, "a.test", "b.local", "c.local", "d.local", "e.local"),
+            new OrderLog(s_server, [])
+        );
+        IReadOnlyList<string> ordered = [];
+
+        while (RenewalPolicy.Decide(wanted, log, s_server, s_start).Hosts is { } hosts)
+        {
+            ordered = hosts;
+            log = log.Start("shop", hosts, s_start).Finish(hosts.Count > 1 ? "refused" : null, hosts.Skip(1).Take(1));
+        }
+
+        Assert.Equal(["a.test"], ordered);
+    }
+
+    [Fact]
+    public void An_owner_renews_although_its_former_guest_got_the_last_certificate_of_an_earlier_release()
+    {
+        string[] hosts = ["a.test"];
+        var account = AcmeFixtures.Account(s_server, [("shop", hosts, s_start), ("guest", hosts, s_start.AddDays(1))]);
+        var owner = Want(null, hosts) with { Rivals = new[] { "guest" }.ToLookup(_ => "a.test") };
+
+        var renewal = RenewalPolicy.Decide(owner, OrderLog.Of(s_server, account), s_server, s_start.AddDays(60));
+
+        Assert.Equal(hosts, renewal.Hosts);
+    }
+
+    [Theory]
     [InlineData("shop", true)]
     [InlineData("other", false)]
     public void A_contested_name_stays_with_the_namespace_that_has_its_certificate(string holder, bool isOrdered)

@@ -96,7 +96,8 @@ internal sealed class CertificateIssuer(
             return [Challenge.Http];
         }
 
-        var canUseHttp = wanted.IsServed && !hosts.Any(host => host.StartsWith('*'));
+        var isRenewal = wanted.Current.Tls is not null;
+        var canUseHttp = (wanted.IsServed || isRenewal) && !hosts.Any(host => host.StartsWith('*'));
         return canUseHttp ? [Challenge.Dns, Challenge.Http] : [Challenge.Dns];
     }
 
@@ -188,9 +189,9 @@ internal sealed class CertificateIssuer(
         List<string> failures = [];
         foreach (var challenge in ChallengesOf(wanted, hosts))
         {
-            var log = OrderLog
-                .Of(options.Server, account)
-                .Start(wanted.Name.Namespace, hosts, time.GetUtcNow(), [.. hosts.Intersect(wanted.Contested)]);
+            var (earlier, space) = (OrderLog.Of(options.Server, account), wanted.Name.Namespace);
+            var held = hosts.Intersect(wanted.Borrowed).Where(host => earlier.HolderOf(host) == space);
+            var log = earlier.Start(space, hosts, time.GetUtcNow(), [.. held]);
             await WriteLogAsync(log);
             try
             {
@@ -199,7 +200,7 @@ internal sealed class CertificateIssuer(
             catch (LegoException error)
             {
                 failures.Add(error.Message);
-                await WriteLogAsync(log.Finish(string.Join(". By HTTP-01: ", failures)));
+                await WriteLogAsync(log.Finish(string.Join(". By HTTP-01: ", failures), hosts.Where(error.Blames)));
                 continue;
             }
 

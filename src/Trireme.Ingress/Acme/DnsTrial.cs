@@ -17,7 +17,7 @@ public enum DnsTrialResult
     LegoIsMissing,
 }
 
-/// <summary>Tries whether lego has a DNS provider, finds its credentials and accepts the further flags.</summary>
+/// <summary>Tries whether lego accepts the further flags, and has the DNS provider, if any, and its credentials.</summary>
 /// <remarks>
 /// lego has no command for that, and its help lists providers that the build lacks. But it sets the provider up between
 /// reading a CA's directory and its next request. So it is sent to a CA on loopback that has nothing but a directory.
@@ -30,7 +30,7 @@ public sealed class DnsTrial(AcmeOptions options, TimeProvider time)
 
     private volatile bool _hasGoneOn;
 
-    /// <exception cref="ConfigurationException">lego cannot use the provider.</exception>
+    /// <exception cref="ConfigurationException">lego cannot use the settings.</exception>
     public async Task<DnsTrialResult> RunAsync(CancellationToken cancellationToken)
     {
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
@@ -76,7 +76,8 @@ public sealed class DnsTrial(AcmeOptions options, TimeProvider time)
         using var either = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancellationToken);
         try
         {
-            await lego.OrderAsync(version, key, ["trial.invalid"], Challenge.Dns, either.Token);
+            var challenge = options.DnsProvider is null ? Challenge.Http : Challenge.Dns;
+            await lego.OrderAsync(version, key, ["trial.invalid"], challenge, either.Token);
         }
         catch (Exception error)
             when (error is LegoException or OperationCanceledException && !cancellationToken.IsCancellationRequested)
@@ -84,7 +85,8 @@ public sealed class DnsTrial(AcmeOptions options, TimeProvider time)
             if (!_hasGoneOn)
             {
                 var reason = error is LegoException ? error.Message : "it did not answer within a minute";
-                throw new ConfigurationException($"lego cannot use the DNS provider {options.DnsProvider}: {reason}");
+                var subject = options.DnsProvider is { } provider ? $"the DNS provider {provider}" : "acmeArgs";
+                throw new ConfigurationException($"lego cannot use {subject}: {reason}");
             }
         }
     }

@@ -1,4 +1,5 @@
 using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using System.Text.Json.Nodes;
 using Trireme.Api.Documents;
@@ -65,17 +66,21 @@ internal sealed class Lego(AcmeOptions options, string folder)
         InFolderAsync(async () =>
         {
             await WriteAccountAsync(version, accountKey, cancellationToken);
+            var arguments = new LegoArguments(options, folder);
+            var ownKey = LegoArguments.NeedsRequest(version, hosts)
+                ? await WriteRequestAsync(arguments.RequestFile, hosts, cancellationToken)
+                : null;
             await RunAsync(
-                new LegoArguments(options, folder).Order(version, hosts, challenge),
+                arguments.Order(version, hosts, challenge),
                 TimeSpan.FromMinutes(challenge == Challenge.Dns ? 30 : 3),
                 cancellationToken
             );
 
             // Not cancelled from here on: the CA has counted the certificate.
-            var key = Directory.GetFiles(Path.Combine(folder, "certificates"), "*.key")[0];
+            var record = Directory.GetFiles(Path.Combine(folder, "certificates"), "*.json")[0];
             return new IssuedCertificate(
-                await File.ReadAllBytesAsync(Path.ChangeExtension(key, ".crt"), CancellationToken.None),
-                await File.ReadAllBytesAsync(key, CancellationToken.None)
+                await File.ReadAllBytesAsync(Path.ChangeExtension(record, ".crt"), CancellationToken.None),
+                ownKey ?? await File.ReadAllBytesAsync(Path.ChangeExtension(record, ".key"), CancellationToken.None)
             );
         });
 
@@ -89,6 +94,22 @@ internal sealed class Lego(AcmeOptions options, string folder)
             key.ImportFromPem(await File.ReadAllTextAsync(Path.Combine(AccountFolder, KeyName), cancellationToken));
             return ExportAccountKey(key);
         });
+
+    /// <summary>Writes a signing request without a common name, and returns its key.</summary>
+    private static async Task<byte[]> WriteRequestAsync(
+        string path,
+        IReadOnlyList<string> hosts,
+        CancellationToken cancellationToken
+    )
+    {
+        using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
+        var names = new SubjectAlternativeNameBuilder();
+        hosts.ToList().ForEach(names.AddDnsName);
+        var request = new CertificateRequest("", key, HashAlgorithmName.SHA256);
+        request.CertificateExtensions.Add(names.Build(critical: true));
+        await File.WriteAllTextAsync(path, request.CreateSigningRequestPem(), cancellationToken);
+        return Encoding.ASCII.GetBytes(key.ExportECPrivateKeyPem());
+    }
 
     private async Task<T> InFolderAsync<T>(Func<Task<T>> work)
     {

@@ -15,6 +15,8 @@ internal enum Challenge
 /// <summary>The command lines of both versions of lego. Pure.</summary>
 internal sealed class LegoArguments(AcmeOptions options, string folder)
 {
+    private const int MaxCommonName = 64;
+
     // So that one value of acmeArgs suits all servers while lego is upgraded on them.
     private static readonly Dictionary<string, string> s_renamedInFive = new()
     {
@@ -37,6 +39,9 @@ internal sealed class LegoArguments(AcmeOptions options, string folder)
         "--user-agent",
     ];
 
+    /// <summary>Where the caller puts a signing request if <see cref="NeedsRequest"/> says so.</summary>
+    public string RequestFile => Path.Combine(folder, "request.pem");
+
     private string[] Account =>
         ["--accept-tos", $"--path={folder}", $"--email={options.Email}", $"--server={options.Server}"];
 
@@ -47,14 +52,19 @@ internal sealed class LegoArguments(AcmeOptions options, string folder)
 
     public static string NameOf(string flag) => flag.Split('=')[0];
 
+    /// <summary>Version 4 makes the first name the common name, and CAs refuse one that is too long.</summary>
+    public static bool NeedsRequest(LegoVersion version, IReadOnlyList<string> hosts) =>
+        version == LegoVersion.Four && hosts.All(host => host.Length > MaxCommonName);
+
     public string[] Order(LegoVersion version, IReadOnlyList<string> hosts, Challenge challenge)
     {
         // Nothing reads the webroot: see AcmeChallenges.
         string[] solver =
             challenge == Challenge.Dns ? [$"--dns={options.DnsProvider}"] : ["--http", $"--http.webroot={folder}"];
 
-        // The first name becomes the common name, which is limited to 64 characters.
-        var domains = hosts.OrderBy(host => host.Length).Select(host => $"--domains={host}");
+        var domains = NeedsRequest(version, hosts)
+            ? [$"--csr={RequestFile}"]
+            : hosts.OrderBy(host => host.Length).Select(host => $"--domains={host}");
         string[] flags = [.. Account, .. domains, .. solver];
         return version == LegoVersion.Four
             ? [.. flags, .. options.Arguments, "run"]

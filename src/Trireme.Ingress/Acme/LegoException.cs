@@ -12,22 +12,32 @@ internal sealed class LegoException(string message) : ExpectedException(Terminal
     /// <summary>Whether the CA has no account for the key.</summary>
     public bool IsAccountUnknown { get; private init; }
 
+    /// <summary>Unshortened, and with any credentials.</summary>
+    private string FullText { get; init; } = "";
+
     public static LegoException From(ProcessResult result, IEnumerable<string> secrets)
     {
         var errors = result.Outcome == ProcessOutcome.Exited ? ErrorsOfFive(result.Output) : [];
-        var text = secrets
-            .Where(secret => secret.Length >= MinSecretLength)
-            .Aggregate(string.Join(' ', errors.Count > 0 ? errors : ErrorsOfFour(result.Error ?? "")), Hide)
-            .Trim();
+        var fullText = string.Join(' ', errors.Count > 0 ? errors : ErrorsOfFour(result.Error ?? ""));
+        var text = secrets.Where(secret => secret.Length >= MinSecretLength).Aggregate(fullText, Hide).Trim();
         var advice = text.Contains("unrecognized DNS provider", StringComparison.Ordinal)
             ? ". Check the code, or install lego's own release: distributions leave providers out"
             : "";
         return new(string.Concat(text.EnumerateRunes().Take(MaxLength)) + advice)
         {
             IsAccountUnknown = result.Output.Contains("acme:error:accountDoesNotExist", StringComparison.Ordinal),
+            FullText = fullText,
         };
 
         static string Hide(string all, string secret) => all.Replace(secret, "(hidden)", StringComparison.Ordinal);
+    }
+
+    /// <summary>Whether a host is one at which the order failed.</summary>
+    public bool Blames(string host)
+    {
+        // As versions 4 and 5 mark a failed challenge, and as a CA quotes a name that it refuses outright.
+        string[] marks = [$"[{host}]", $"[{host}: ", $"\"{host}\""];
+        return marks.Any(mark => FullText.Contains(mark, StringComparison.Ordinal));
     }
 
     // On standard error: 2030/01/02 03:04:05 [INFO] text

@@ -31,8 +31,15 @@ internal sealed record Order(
     string? Error = null
 )
 {
-    /// <summary>Those of its hosts that another namespace owned. Null in the orders of release 0.4.0.</summary>
+    /// <summary>Those of its hosts that it held although another namespace owned them. Null in release 0.4.0.</summary>
     public string[]? Contested { get; init; }
+
+    /// <summary>Those of its hosts that its error names.</summary>
+    public string[]? Refused { get; init; }
+
+    /// <summary>Whether the CA may count it as a failed validation of a host, given by its digest.</summary>
+    public bool MayHaveFailed(string host) =>
+        State != OrderState.Issued && (Refused is null or [] ? Hosts : Refused).Contains(host);
 }
 
 /// <summary>The recent orders of all servers, oldest first, which keep them within Let's Encrypt's rate limits. Pure.</summary>
@@ -92,6 +99,17 @@ internal sealed class OrderLog(Uri server, IReadOnlyList<Order> orders)
         return AtServer.LastOrDefault(order => order.Hosts.SequenceEqual(digests));
     }
 
+    /// <summary>Those of these names at which their latest order failed, as far as its error says.</summary>
+    public List<string> RefusedOf(IReadOnlyList<string> hosts)
+    {
+        var refused = Latest(hosts)?.Refused ?? [];
+        return [.. hosts.Where(host => refused.Contains(Digests([host])[0]))];
+    }
+
+    /// <summary>Whether a namespace has got a certificate for a name.</summary>
+    public bool WasIssued(string space, string host) =>
+        IssuedByHost[Digests([host])[0]].Any(order => order.Namespace == space);
+
     /// <summary>The namespace that has had a name's certificate since before Gateways owned hosts, if any.</summary>
     /// <remarks>Its renewals pass that right on. An order of an owner, or of its guest, creates no such right.</remarks>
     public string? HolderOf(string host)
@@ -114,9 +132,7 @@ internal sealed class OrderLog(Uri server, IReadOnlyList<Order> orders)
             Latest(hosts) is { } latest ? latest.Time + PauseAfter(latest) : default,
             NextPlaceOf(space),
             Limit(s_duplicates, order => order.State != OrderState.Failed && order.Hosts.SequenceEqual(digests)),
-            .. digests.Select(host =>
-                Limit(s_failures, order => order.State != OrderState.Issued && order.Hosts.Contains(host))
-            ),
+            .. digests.Select(host => Limit(s_failures, order => order.MayHaveFailed(host))),
         ];
         return limits.Max();
     }
@@ -142,7 +158,7 @@ internal sealed class OrderLog(Uri server, IReadOnlyList<Order> orders)
     }
 
     /// <summary>Ends the order that was started last.</summary>
-    public OrderLog Finish(string? error) =>
+    public OrderLog Finish(string? error, IEnumerable<string>? refused = null) =>
         new(
             server,
             [
@@ -151,6 +167,7 @@ internal sealed class OrderLog(Uri server, IReadOnlyList<Order> orders)
                 {
                     State = error is null ? OrderState.Issued : OrderState.Failed,
                     Error = error,
+                    Refused = Digests([.. refused ?? []]),
                 },
             ]
         );
@@ -183,7 +200,9 @@ internal sealed class OrderLog(Uri server, IReadOnlyList<Order> orders)
 
         // A recent order loses only its details, because it still counts against the total.
         return all.Where(order => !dropped.Contains(order) || IsRecent(order, now))
-            .Select(order => dropped.Contains(order) ? order with { Hosts = [], Contested = [], Error = null } : order);
+            .Select(order =>
+                dropped.Contains(order) ? order with { Hosts = [], Contested = [], Refused = [], Error = null } : order
+            );
     }
 
     private static TimeSpan PauseAfter(Order order) =>

@@ -37,30 +37,41 @@ internal static class RenewalPolicy
             ? $"another namespace names the host {taken} too, and had it first"
             : null;
         var hosts = WithoutRedundant(permitted);
-        var covered = WithoutRedundant(
-            permitted.FindAll(host => names.Contains(host) || names.Contains(HostClaims.WildcardOf(host)))
-        );
+        var covered = permitted.FindAll(host => names.Contains(host) || names.Contains(HostClaims.WildcardOf(host)));
         var isFromServer =
             wanted.Current.Object?.Metadata.Annotations?.GetValueOrDefault(AcmeSecrets.ServerAnnotation) == $"{server}";
         var isDue = !(isFromServer && remaining > lifetime / 3);
-        if (hosts.Count == 0 || !wanted.IsReachable || (!isDue && covered.SequenceEqual(hosts)))
+
+        // A renewal does not wait for an address: it would expire without a word.
+        var awaitsAddress = !wanted.IsReachable && !(isDue && certificate is not null);
+        if (awaitsAddress || !IsWorthOrdering(permitted))
         {
             return new(wanted, Problem: conflict);
         }
 
         var retryAt = log.NotBefore(space, hosts);
-        var latest = log.Latest(hosts);
-        if (retryAt <= now)
-        {
-            return new(wanted, hosts, latest?.Error ?? conflict);
-        }
-
-        // A new name that cannot be validated must not let the others expire.
-        var renewsRest =
-            isDue && covered.Count > 0 && latest?.State == OrderState.Failed && log.NotBefore(space, covered) <= now;
         var limit =
             retryAt - now > TimeSpan.FromMinutes(5) ? $"the CA's rate limits allow no order before {retryAt:u}" : null;
-        return new(wanted, renewsRest ? covered : null, latest?.Error ?? limit ?? conflict) { RetryAt = retryAt };
+        var trouble = log.Latest(hosts)?.Error ?? limit ?? conflict;
+
+        // A name that cannot be validated must not cost the others their certificate. But its failure may pass, so it
+        // keeps the certificate that it has until shortly before that expires.
+        var kept = remaining > lifetime / 30 ? covered : [];
+        for (var rest = permitted; IsWorthOrdering(rest); rest = AfterFailure(rest, covered, kept, log))
+        {
+            var ordered = WithoutRedundant(rest);
+            var notBefore = log.NotBefore(space, ordered);
+            if (notBefore <= now)
+            {
+                return new(wanted, ordered, trouble);
+            }
+
+            retryAt = notBefore < retryAt ? notBefore : retryAt;
+        }
+
+        return new(wanted, Problem: trouble) { RetryAt = retryAt };
+
+        bool IsWorthOrdering(List<string> some) => isDue ? some.Count > 0 : some.Except(covered).Any();
     }
 
     /// <summary>The hosts for which a Secret may get a certificate.</summary>
@@ -69,11 +80,34 @@ internal static class RenewalPolicy
         return [.. wanted.Hosts.Where(IsPermitted)];
 
         // Release 0.4.0 did not record the hosts of Gateways, so an Ingress that came later may own one. The Gateway
-        // that has its certificate keeps that. The Ingress gets none, because the Gateway would answer its challenge.
+        // that has its certificate keeps that, and would answer anybody's challenge. So a namespace needs its consent
+        // for a first certificate, whatever the owner shares.
         bool IsPermitted(string host) =>
             wanted.Contested.Contains(host)
                 ? log.HolderOf(host) == wanted.Name.Namespace
-                : !wanted.Rivals[host].Any(rival => rival == log.HolderOf(host));
+                : !wanted.Rivals[host].Any(rival => rival == log.HolderOf(host))
+                    || log.WasIssued(wanted.Name.Namespace, host);
+    }
+
+    /// <summary>Fewer hosts that may succeed where these have failed; none if there are none, or no failure.</summary>
+    private static List<string> AfterFailure(List<string> hosts, List<string> covered, List<string> kept, OrderLog log)
+    {
+        var ordered = WithoutRedundant(hosts);
+        if (log.Latest(ordered)?.State != OrderState.Failed)
+        {
+            return [];
+        }
+
+        // Wildcards go first, because the other names can then be validated by HTTP-01.
+        var refused = log.RefusedOf(ordered);
+        var wildcards = (refused.Count > 0 ? refused : ordered).FindAll(host => host.StartsWith('*'));
+        var blamed = wildcards.Count > 0 ? wildcards : refused;
+        List<List<string>> choices =
+        [
+            [.. hosts.Except(blamed.Except(kept))],
+            [.. hosts.Intersect(covered)],
+        ];
+        return choices.Find(fewer => fewer.Count > 0 && fewer.Count < hosts.Count) ?? [];
     }
 
     // Let's Encrypt refuses an order with both a wildcard and a name under it.

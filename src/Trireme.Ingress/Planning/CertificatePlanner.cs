@@ -33,7 +33,10 @@ internal sealed record WantedCertificate(
     /// <summary>Hosts that another namespace owns, and does not share with this one.</summary>
     public IReadOnlyList<string> Contested { get; init; } = [];
 
-    /// <summary>By host, the namespaces whose Gateways name it without the consent of its owner.</summary>
+    /// <summary>Hosts that a Gateway of this namespace names and another namespace owns, shared or not.</summary>
+    public IReadOnlyList<string> Borrowed { get; init; } = [];
+
+    /// <summary>By host, the other namespaces that have borrowed it, and do not share it with this one.</summary>
     public ILookup<string, string> Rivals { get; init; } = Array.Empty<string>().ToLookup(host => host);
 
     public bool IsForeign => Current.Object is { } secret && !AcmeSecrets.IsManaged(secret);
@@ -58,15 +61,15 @@ internal sealed class CertificatePlanner(
         plan.IsComplete &= view.CertManager.Set(true).IsKnown;
         var account = references.SecretOfCluster(new(ClusterView.OwnNamespace, AcmeSecrets.Account));
         plan.AcmeAccount = account.Object;
-        var rivals = gateways
+        var borrowers = gateways
             .SelectMany(HostClaims.HostsOf, (gateway, host) => (Namespace: gateway.Metadata.Namespace!, Host: host))
             .Distinct()
-            .Where(use => claims.Refusal(use.Namespace, use.Host) is not null)
+            .Where(use => claims.NamespaceOf(use.Host) != use.Namespace)
             .ToLookup(use => use.Host, use => use.Namespace);
         var secrets = plan
             .CertificateUses.GroupBy(use => use.Secret)
             .Where(uses => uses.All(use => IsAllowed(use.User)));
-        plan.Certificates.AddRange(secrets.Select(uses => Want([.. uses], rivals)).OfType<WantedCertificate>());
+        plan.Certificates.AddRange(secrets.Select(uses => Want([.. uses], borrowers)).OfType<WantedCertificate>());
     }
 
     private static string? ChoiceOf(IKubernetesObject user) => user.Metadata.Annotations?.GetValueOrDefault(Annotation);
@@ -91,7 +94,7 @@ internal sealed class CertificatePlanner(
         return choice is null or HttpOnly && !isOfCertManager;
     }
 
-    private WantedCertificate? Want(List<CertificateUse> uses, ILookup<string, string> rivals)
+    private WantedCertificate? Want(List<CertificateUse> uses, ILookup<string, string> borrowers)
     {
         var (name, user) = (uses[0].Secret, uses[0].User);
         var usesDns = options.DnsProvider is not null && uses.TrueForAll(use => ChoiceOf(use.User) != HttpOnly);
@@ -106,7 +109,11 @@ internal sealed class CertificatePlanner(
             IsReachable = usesDns || isServed,
             IsServed = isServed,
             Contested = hosts.FindAll(IsContested),
-            Rivals = rivals,
+            Borrowed = hosts.FindAll(host => borrowers[host].Contains(name.Namespace)),
+            Rivals = hosts
+                .SelectMany(host => borrowers[host], (host, other) => (Host: host, Other: other))
+                .Where(use => use.Other != name.Namespace && !claims.Shares(use.Other, use.Host, name.Namespace))
+                .ToLookup(use => use.Host, use => use.Other),
         };
         if (!wanted.IsForeign && named.Except(hosts).FirstOrDefault(host => !IsUnderWildcard(host)) is { } omitted)
         {

@@ -76,10 +76,13 @@ internal sealed class HostClaims
     public Problem? Refusal(string @namespace, string host) => NamespaceOf(host) switch
     {
         null => new("TooMany", _hosts.Exceeded),
-        var owner when owner == @namespace
-            || _shares[(owner, host)].Concat(_shares[(owner, WildcardOf(host))]).SelectMany(s => s.Split(',', StringSplitOptions.TrimEntries)).Any(n => n == "*" || n == @namespace) => null,
+        var owner when owner == @namespace || Shares(owner, host, @namespace) => null,
         _ => new("HostTaken", $"Host \"{host}\" belongs to another namespace, whose Ingress or Gateway can share it with the annotation {SharedWith}"),
     };
+
+    /// <summary>Whether a namespace that names a host has agreed that another uses it.</summary>
+    public bool Shares(string @namespace, string host, string other) =>
+        _shares[(@namespace, host)].Concat(_shares[(@namespace, WildcardOf(host))]).SelectMany(s => s.Split(',', StringSplitOptions.TrimEntries)).Any(n => n == "*" || n == other);
 
     /// <summary>What is to be written so that the records say who has what.</summary>
     public IEnumerable<Chore> Chores()
