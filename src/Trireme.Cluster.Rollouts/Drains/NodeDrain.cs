@@ -78,10 +78,7 @@ public sealed class NodeDrain(IApiClient client, TimeProvider time)
         {
             var allowed = paced.Find(s => (s.Workload with { Ready = 0 }) == group.Key)?.AllowedEvictions
                 ?? int.MaxValue;
-            foreach (var pod in group.Where(p => !p.IsReady()).Concat(group.Where(p => p.IsReady()).Take(allowed)))
-            {
-                refusal = await TryEvictAsync(pod, isDryRun: false, cancellationToken) ?? refusal;
-            }
+            refusal = await EvictAsync(group, allowed, cancellationToken) ?? refusal;
         }
 
         // A kubelet that is not ready cannot confirm that its pods have stopped.
@@ -111,7 +108,7 @@ public sealed class NodeDrain(IApiClient client, TimeProvider time)
         var settings = await client.FindAsync<Namespace>(null, FailoverSwitches.NamespaceName, cancellationToken);
         foreach (var pod in await ListEvictableAsync(node, cancellationToken))
         {
-            if (await TryEvictAsync(pod, isDryRun: true, cancellationToken) is { } refusal)
+            if (await TryEvictAsync(pod, isDryRun: true, cancellationToken) is { Text: var refusal })
             {
                 var surges = FailoverSwitch.SurgeDrains.IsOn(settings?.Metadata) && DrainMark.AppliesTo(pod);
                 refusals.Add(surges ? $"{refusal}, unless its replacement can start first" : refusal);
@@ -156,7 +153,30 @@ public sealed class NodeDrain(IApiClient client, TimeProvider time)
         return (await client.ListAsync<Pod>(null, options, cancellationToken)).Items;
     }
 
-    private async Task<string?> TryEvictAsync(Pod pod, bool isDryRun, CancellationToken cancellationToken)
+    /// <summary>Evicts a workload's unready pods, and at most <paramref name="allowed"/> ready ones.</summary>
+    private async Task<string?> EvictAsync(IEnumerable<Pod> pods, int allowed, CancellationToken cancellationToken)
+    {
+        string? lastRefusal = null;
+        foreach (var pod in pods.OrderBy(pod => pod.IsReady()))
+        {
+            if (pod.IsReady() && allowed <= 0)
+            {
+                break;
+            }
+
+            var refusal = await TryEvictAsync(pod, isDryRun: false, cancellationToken);
+            lastRefusal = refusal?.Text ?? lastRefusal;
+
+            // An operator may protect its leader with a budget until the other replicas have left the node.
+            // A pod that may run twice keeps its turn, because the refusal starts its replacement.
+            var passesTurn = refusal is { IsByBudget: true } && !DrainMark.AppliesTo(pod);
+            allowed -= pod.IsReady() && !passesTurn ? 1 : 0;
+        }
+
+        return lastRefusal;
+    }
+
+    private async Task<Refusal?> TryEvictAsync(Pod pod, bool isDryRun, CancellationToken cancellationToken)
     {
         var (space, name) = (pod.Metadata.Namespace, pod.Metadata.Name!);
         var eviction = new Eviction
@@ -183,8 +203,11 @@ public sealed class NodeDrain(IApiClient client, TimeProvider time)
         catch (ApiException error)
         {
             // The cause names the disruption budget.
-            var reason = error.Status.Details?.Causes?.FirstOrDefault()?.Message ?? error.Message;
-            return error.IsNotFound || error.IsConflict ? null : $"cannot evict {NameOf(pod)}: {reason.TrimEnd('.')}";
+            var cause = error.Status.Details?.Causes?.FirstOrDefault();
+            var text = $"cannot evict {NameOf(pod)}: {(cause?.Message ?? error.Message).TrimEnd('.')}";
+            return error.IsNotFound || error.IsConflict ? null : new(text, cause?.Reason == "DisruptionBudget");
         }
     }
+
+    private sealed record Refusal(string Text, bool IsByBudget);
 }

@@ -4,6 +4,7 @@ using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Policy.V1;
 using Trireme.Api.Volumes;
 using Trireme.Cluster.Disruptions;
+using Trireme.Cluster.Drains;
 using Trireme.Cluster.Membership;
 using Trireme.Cluster.Turns;
 
@@ -250,6 +251,38 @@ public sealed class RolloutTests : IAsyncDisposable
 
         Assert.Matches("^worker-1: still draining .* default/a: .*strict", (await _cluster.RunToEndAsync()).Message);
         Assert.Empty(_cluster.Actions.Concat(_cluster.Cordoned).Concat(Evicted));
+    }
+
+    [Fact]
+    public async Task A_leader_that_its_budget_protects_does_not_keep_the_replicas_on_its_node()
+    {
+        var leader = SeedPod("db-1", Worker, "Cluster");
+        leader.Metadata.Labels = new() { ["role"] = "primary" };
+        _cluster.Api.Seed(leader);
+        SeedPod("db-2", Worker, "Cluster");
+        SeedPod("db-3", Worker, "Cluster");
+        _cluster.Api.Seed(
+            new PodDisruptionBudget
+            {
+                Metadata = new() { Namespace = "default", Name = "primary" },
+                Spec = new() { Selector = new() { MatchLabels = leader.Metadata.Labels } },
+                Status = new()
+                {
+                    ObservedGeneration = 1,
+                    DisruptionsAllowed = 0,
+                    CurrentHealthy = 1,
+                    DesiredHealthy = 1,
+                    ExpectedPods = 1,
+                },
+            }
+        );
+        var (drain, node) = (new NodeDrain(_cluster.Api, _cluster.Time), _cluster.Api.Peek<Node>(null, Worker)!);
+        var plan = await drain.PlanAsync(Worker, Token);
+
+        await drain.StepAsync(node, plan, TimeSpan.Zero, Token);
+        await drain.StepAsync(node, plan, TimeSpan.Zero, Token);
+
+        Assert.Equal(["db-2"], Evicted);
     }
 
     [Fact]
