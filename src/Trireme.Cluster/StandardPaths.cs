@@ -15,6 +15,7 @@ public sealed class StandardPaths(MachineDirectory directory, string root = "/")
     private const string Socket = "/run/containerd/containerd.sock";
     private const string CniConfig = "/etc/cni/net.d";
     private const string CniBin = "/opt/cni/bin";
+    private const string ContentStore = "io.containerd.content.v1.content";
     private const string Kubelet = "/var/lib/kubelet";
 
     // Not the whole directory: 'kubeadm reset' would follow that link and delete the local volumes.
@@ -49,6 +50,12 @@ public sealed class StandardPaths(MachineDirectory directory, string root = "/")
             ["run", "containerd"] or ["var", "run", "containerd"] => directory.Containerd,
             ["run", "containerd", "containerd.sock"] => directory.ContainerdSocket,
             ["var", "run", "containerd", "containerd.sock"] => directory.ContainerdSocket,
+            ["var", "lib", "containerd", ContentStore, .. var rest] => Path.Combine([
+                directory.Containerd,
+                "root",
+                ContentStore,
+                .. rest,
+            ]),
             _ => path,
         };
 

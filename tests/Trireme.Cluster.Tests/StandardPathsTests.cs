@@ -20,6 +20,11 @@ public sealed class StandardPathsTests : IDisposable
     [InlineData("/var/run/containerd/containerd.sock", "/d/containerd/containerd.sock")]
     [InlineData("/run/containerd", "/d/containerd")]
     [InlineData("/run/containerd/runc", "/run/containerd/runc")]
+    [InlineData(
+        "/var/lib/containerd/io.containerd.content.v1.content",
+        "/d/containerd/root/io.containerd.content.v1.content"
+    )]
+    [InlineData("/var/lib/containerd", "/var/lib/containerd")]
     [InlineData("/opt/cni/binaries", "/opt/cni/binaries")]
     public void Host_paths_lead_into_the_data_directory(string path, string expected) =>
         Assert.Equal(expected, new StandardPaths(new("/d")).Translate(path));
