@@ -6,7 +6,7 @@ using Trireme.Output;
 
 namespace Trireme.Commands;
 
-/// <summary>Tries the DNS provider of automatic HTTPS when a change of the settings concerns it.</summary>
+/// <summary>Tries lego's DNS provider and flags when a change of the settings concerns automatic HTTPS.</summary>
 internal sealed class AcmeValidation(SettingsProposal proposal, MachineDirectory directory)
 {
     private bool _hasRun;
@@ -14,13 +14,14 @@ internal sealed class AcmeValidation(SettingsProposal proposal, MachineDirectory
     /// <param name="staging">Has the files that the change would write.</param>
     /// <param name="config">The configuration after the change.</param>
     /// <param name="cancellationToken">Ends the trial.</param>
-    /// <exception cref="Primitives.ConfigurationException">lego cannot use the provider.</exception>
+    /// <exception cref="Primitives.ConfigurationException">lego cannot use the settings.</exception>
     public async Task RunAsync(MachineDirectory staging, MachineConfig config, CancellationToken cancellationToken)
     {
         // A provider that broke earlier must not block other changes.
         var changed = proposal.Changes.Select(change => change.Key).ToList();
         var concernsAcme = changed.Exists(key => key.StartsWith("acme", StringComparison.Ordinal));
-        if (_hasRun || !concernsAcme || config is not { AcmeEmail: { } email, AcmeDns: { } provider })
+        var isDefault = config is { AcmeDns: null, AcmeArgs: null };
+        if (_hasRun || !concernsAcme || isDefault || config.AcmeEmail is not { } email)
         {
             return;
         }
@@ -30,7 +31,7 @@ internal sealed class AcmeValidation(SettingsProposal proposal, MachineDirectory
         var files = changed.Contains(ClusterSetting.AcmeEnvironmentKey) ? staging : directory;
         var options = new AcmeOptions(email, new Uri(config.AcmeServer ?? MachineConfig.LetsEncrypt))
         {
-            DnsProvider = provider,
+            DnsProvider = config.AcmeDns,
             Arguments = config.AcmeArgs?.Split(' ', StringSplitOptions.RemoveEmptyEntries) ?? [],
             EnvironmentFile = Path.Combine(files.Root, MachineConfig.AcmeEnvironmentFile),
         };
@@ -38,7 +39,7 @@ internal sealed class AcmeValidation(SettingsProposal proposal, MachineDirectory
             await new DnsTrial(options, TimeProvider.System).RunAsync(cancellationToken) == DnsTrialResult.LegoIsMissing
         )
         {
-            SettingsText.Progress("Warning: acmeDNS was not tried, because this server has neither lego 4 nor lego 5");
+            SettingsText.Progress("Warning: the change was not tried, because this server has neither lego 4 nor 5");
         }
     }
 }
