@@ -59,11 +59,13 @@ internal sealed class Site(Rig rig, string space, Echo backend)
         );
 
         // Ingresses arrive in order: once a later one is served, so is this one.
+        // Its rewrite tells it from a default backend, which answers for every host.
         var marker = $"marker{++_changes}.{space}.test";
-        await rig.ApplyAsync("Ingress", space, "marker", Spec(marker, "/", "a", false));
+        var rewrite = $"annotations: {{{NginxAnnotations.Prefix}rewrite-target: /marker}}";
+        await rig.ApplyAsync("Ingress", space, "marker", Spec(marker, "/", "a", false), rewrite);
         Plain ??= await rig.VisitorAsync("kube-system", "trireme-ingress");
         Secure ??= await rig.VisitorAsync("kube-system", "trireme-ingress", "https-443");
-        await Rig.BecomesAsync("a", () => Plain.WhoAsync(marker + "/"));
+        await Rig.BecomesAsync("a /marker", () => Plain.AskAsync(marker + "/"));
         return warnings;
     }
 
