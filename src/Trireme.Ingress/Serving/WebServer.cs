@@ -37,6 +37,9 @@ internal sealed class WebServer : IHttpApplication<HttpContext>
         // Strangers choose how many connections there are: each may have a sixteenth of Kestrel's megabyte unread.
         builder.WebHost.UseSockets(sockets => (sockets.MaxReadBufferSize, sockets.CreateBoundListenSocket) = (64 << 10, handover is null ? sockets.CreateBoundListenSocket : handover.Listen))
             .UseInlineScheduling().UsePausingSockets(loggers, time);
+
+        // Saves a system call for each request, and costs an idle connection 4 KiB.
+        builder.WebHost.UseSockets(sockets => sockets.WaitForDataBeforeAllocatingBuffer = false);
         if (withHttp3)
         {
             builder.WebHost.UseQuic();
