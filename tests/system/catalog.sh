@@ -8,7 +8,7 @@ catalog() {
 applications      240 lab debian-12 python3 ceph-osd | Seven real applications do no worse with the defaults than with our additions off
 apply              60 lab mmdebstrap ssh sudo openssl rpmbuild | 'cluster apply' grows, upgrades and shrinks a cluster
 arm64              90 amd64 dotnet aarch64-linux-gnu-gcc qemu-aarch64 kubectl | The arm64 server runs under qemu-user
-backups            25 lab curl minio | Backups meet damage, a missing mount, a short interval and an outage of S3
+backups            40 lab curl minio | Backups meet damage, a missing mount, a short interval, an outage of S3 and a rollback
 cluster-file       45 lab ceph-osd mmdebstrap ssh openssl rpmbuild | A cluster with storage is rebuilt from its export
 disaster           60 lab curl helm python3 minio ceph-osd mmdebstrap ssh openssl rpmbuild | Databases survive a deletion, a bad change and a lost site
 dns-compare        10 binary coredns dig kubectl | Cluster DNS and CoreDNS give the same answers

@@ -42,6 +42,14 @@ public sealed record BackupRecord(string Target, string Site)
     /// <summary>Bytes by the day in UTC.</summary>
     public IReadOnlyDictionary<DateOnly, long>? Downloads { get; init; }
 
+    /// <summary>What a release before 0.5 would delete; null for later releases, and without backups.</summary>
+    public string? LossUnder(Version release, SnapshotRetention retention) =>
+        release < new Version(0, 5) && Summary is { Backups: > 0 and var count }
+            ? $"Release {release} keeps only the last {retention.Keep} snapshots and copies of each volume. "
+                + $"Its next backup deletes older ones, also those that any of the {count} listed backups need. "
+                + "To keep them, run 'trireme config set snapshotKeep=100000' now"
+            : null;
+
     /// <summary>Null if there is none for this target.</summary>
     public static async Task<BackupRecord?> ReadAsync(
         IApiClient client,

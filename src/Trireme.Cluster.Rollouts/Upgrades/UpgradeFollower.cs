@@ -74,6 +74,9 @@ internal sealed class UpgradeFollower(string machine, bool isServer, MachineProg
     /// <summary>Returns why the machine must not run the binary at a path, or null if it may.</summary>
     public Func<string, CancellationToken, Task<string?>> CheckBinary { get; init; } = (_, _) => Task.FromResult<string?>(null);
 
+    /// <summary>Called once for each order, when this machine is ready for it and before it changes.</summary>
+    public Func<ProgramId, CancellationToken, Task> Announce { get; init; } = (_, _) => Task.CompletedTask;
+
     public async Task RunAsync(CancellationToken cancellationToken)
     {
         await BeginAsync(cancellationToken);
@@ -234,6 +237,7 @@ internal sealed class UpgradeFollower(string machine, bool isServer, MachineProg
             await DownloadAsync(file, cancellationToken);
         }
 
+        await Announce(order.Program, cancellationToken);
         (_holds, _fetchedOrder) = (program, order.Id);
         return true;
     }

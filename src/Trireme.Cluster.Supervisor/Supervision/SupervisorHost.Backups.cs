@@ -1,4 +1,8 @@
+using Microsoft.Extensions.Logging;
+using Trireme.Client.Events;
+using Trireme.Cluster.Backups;
 using Trireme.Cluster.Pki;
+using Trireme.Cluster.Upgrades;
 
 namespace Trireme.Cluster.Supervision;
 
@@ -22,6 +26,27 @@ public sealed partial class SupervisorHost
                 ).RunAsync(stop),
             cancellationToken
         );
+    }
+
+    // The order may come from the older binary itself, which knows nothing of the history.
+    private async Task WarnOfLostBackupsAsync(
+        Version release,
+        IEventRecorder? events,
+        CancellationToken cancellationToken
+    )
+    {
+        if (!_config.IsServer || release >= ProgramVersion.This.Own)
+        {
+            return;
+        }
+
+        using var client = CreateClient(ServerCertificates.Admin);
+        var record = await BackupRecord.ReadAsync(client, _config.SnapshotTarget, cancellationToken);
+        if (record?.LossUnder(release, _config.SnapshotRetention) is { } loss)
+        {
+            _logger.LogWarning("{Loss}", loss);
+            events?.OfNode(_config.Name, "Warning", "BackupHistoryAtRisk", loss);
+        }
     }
 
     private async Task KeepSnapshotsAsync(CancellationToken cancellationToken)

@@ -106,6 +106,7 @@ public sealed partial class SupervisorHost
                 Watch = _upgradeOrder,
                 Events = events,
                 CheckBinary = (binary, stop) => StorageDowngrade.WhyNotAsync(_directory, binary, stop),
+                Announce = (program, stop) => WarnOfLostBackupsAsync(program.Version.Own, events, stop),
             };
     }
 

@@ -26,15 +26,4 @@ internal static class BackupText
 
     public static IEnumerable<string> Shorten(IReadOnlyList<string> lines) =>
         lines.Count <= MaxLines ? lines : [.. lines.Take(MaxLines), $"and {lines.Count - MaxLines} more: see -o json"];
-
-    /// <summary>What a release before 0.5 would delete; null for later releases, and without backups.</summary>
-    public static string? OfRollback(
-        Version release,
-        BackupRecord? record,
-        Cluster.Snapshots.SnapshotRetention retention
-    ) =>
-        release < new Version(0, 5) && record?.Summary is { Backups: > 0 and var count }
-            ? $"Release {release} keeps only the last {retention.Keep} snapshots and copies of each volume. Its next backup deletes older ones, "
-                + $"also those that any of the {count} listed backups need. To keep them, run 'trireme config set snapshotKeep=100000' now"
-            : null;
 }

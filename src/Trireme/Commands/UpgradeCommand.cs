@@ -4,7 +4,6 @@ using System.Text.Json;
 using Spectre.Console;
 using Trireme.Client;
 using Trireme.Cluster;
-using Trireme.Cluster.Backups;
 using Trireme.Cluster.Engines;
 using Trireme.Cluster.Packaging;
 using Trireme.Cluster.Phases;
@@ -84,21 +83,8 @@ internal static class UpgradeCommand
                 throw new PhaseException("A reboot is in progress: see 'trireme rollout status'");
             }
 
-            var record = await context.Readiness.ReadAsync(stop => BackupRecord.ReadAsync(context.Admin(), context.Config.SnapshotTarget, stop), cancellationToken);
-            if (BackupText.OfRollback(former.Version.Own, record, context.Config.SnapshotRetention) is { } loss)
-            {
-                Console.WriteLine($"[backups] {loss}");
-            }
-
-            if (former.Version.Own < new Version(0, 5) && (context.Config.NotifyEmail ?? context.Config.NotifyFormat) is not null)
-            {
-                Console.WriteLine(
-                    $"[notifications] Release {former.Version.Own} ignores notifyEmail and notifyFormat, so alerts may reach nobody, and 'config state' shows their values. "
-                    + "Run 'trireme notifications test' afterwards");
-            }
-
             // An upgrade to a former version is one all the same, and that version knows best what it needs.
-            await UpgradeSource.HandOverAsync(context.Directory, shelf.PathOf(former.Hash), ["upgrade", "apply", "--replace", "--data-dir", context.Directory.Root], cancellationToken);
+            await UpgradeSource.HandOverAsync(context, shelf.PathOf(former.Hash), ["upgrade", "apply", "--replace", "--data-dir", context.Directory.Root], cancellationToken);
             return ExitCode.Done;
         });
     }

@@ -32,13 +32,13 @@ internal sealed class UpgradeSource
 
     /// <summary>Replaces this process with another binary.</summary>
     public static async Task HandOverAsync(
-        MachineDirectory directory,
+        PhaseContext context,
         string binary,
         IReadOnlyList<string> arguments,
         CancellationToken cancellationToken
     )
     {
-        await CheckStorageAsync(directory, binary, cancellationToken);
+        await PrepareSwitchAsync(context, binary, cancellationToken);
         ProgramImage.Become(Path.GetFullPath(binary), arguments);
     }
 
@@ -78,7 +78,7 @@ internal sealed class UpgradeSource
             }
 
             await context.Readiness.ReadAsync(stop => trust.CheckBinaryAsync(hash, stop), cancellationToken);
-            await HandOverAsync(context.Directory, program, arguments, cancellationToken);
+            await HandOverAsync(context, program, arguments, cancellationToken);
         }
 
         var own = new MachinePrograms(context.Directory).This;
@@ -101,7 +101,7 @@ internal sealed class UpgradeSource
         var binary = await staging.UnpackAsync(tarball, cancellationToken);
         if (ProgramHash.Of(binary) != own.Hash)
         {
-            await CheckStorageAsync(context.Directory, binary, cancellationToken);
+            await PrepareSwitchAsync(context, binary, cancellationToken);
             return await RunOtherAsync(binary, arguments, path, key, cancellationToken);
         }
 
@@ -175,15 +175,18 @@ internal sealed class UpgradeSource
             : CommandFailure.Report(result.Errors);
     }
 
-    private static async Task CheckStorageAsync(
-        MachineDirectory directory,
+    private static async Task PrepareSwitchAsync(
+        PhaseContext context,
         string binary,
         CancellationToken cancellationToken
     )
     {
-        if (await StorageDowngrade.WhyNotAsync(directory, Path.GetFullPath(binary), cancellationToken) is { } why)
+        var path = Path.GetFullPath(binary);
+        if (await StorageDowngrade.WhyNotAsync(context.Directory, path, cancellationToken) is { } why)
         {
             throw new PhaseException($"Cannot switch to {binary}: {why}");
         }
+
+        await DowngradeNotices.PrintAsync(context, path, cancellationToken);
     }
 }

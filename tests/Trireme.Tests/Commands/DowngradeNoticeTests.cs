@@ -1,9 +1,8 @@
 using Trireme.Cluster.Backups;
-using Trireme.Commands;
 
 namespace Trireme.Tests.Commands;
 
-public sealed class BackupTextTests
+public sealed class DowngradeNoticeTests
 {
     [Theory]
     [InlineData("0.4.0", 50, true)]
@@ -13,7 +12,7 @@ public sealed class BackupTextTests
     {
         var record = new BackupRecord("s3://backups", "") { Summary = new(backups, 0, null, null, 0) };
 
-        var text = BackupText.OfRollback(new(release), record, new(TimeSpan.FromHours(6), 28, TimeSpan.Zero));
+        var text = record.LossUnder(new(release), new(TimeSpan.FromHours(6), 28, TimeSpan.Zero));
 
         Assert.Equal(warns, text?.Contains("only the last 28", StringComparison.Ordinal) == true);
     }
