@@ -112,7 +112,9 @@ internal static class AtomicWriter
         foreach (var name in payload.Keys.Select(p => p.Split('/')[0]).Distinct())
         {
             var link = Path.Combine(directory, name);
-            if (new FileInfo(link).LinkTarget is null)
+
+            // A directory of that name is the mount point of another volume.
+            if (new FileInfo(link).LinkTarget is null && !Directory.Exists(link))
             {
                 File.CreateSymbolicLink(link, Path.Combine(DataLink, name));
             }

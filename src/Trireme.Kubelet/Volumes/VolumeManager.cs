@@ -306,6 +306,7 @@ internal sealed class VolumeManager(
         var directory = FilesOf(pod, volume);
         Directory.CreateDirectory(paths.Pod(pod.Uid())); // By which a later process finds that the pod has left something.
         var group = pod.Spec?.SecurityContext?.FsGroup;
+        NestedMountPoints.Create(directory, pod, volume.Name!, files);
         AtomicWriter.Write(directory, files, time, fresh =>
         {
             if (group is { } g)
