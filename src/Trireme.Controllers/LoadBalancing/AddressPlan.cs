@@ -16,6 +16,8 @@ namespace Trireme.Controllers.LoadBalancing;
 /// <param name="MachinePorts">The ports of the machines that are its own. With a pool, the terms on which it shares its address, or nothing.</param>
 internal sealed record Grant(Service Service, IReadOnlyList<IPAddress> Addresses, string? Reason, string Trouble = "", string MachinePorts = "")
 {
+    private const string Reachable = "Reachable at ";
+
     /// <summary>Message of the condition. It is the record of what was given too: addresses first, ports last.</summary>
     public string Message => string.Concat(Opening(Addresses), Trouble, Trouble.Length > 0 ? ". " : "", MachinePorts).TrimEnd();
 
@@ -26,7 +28,24 @@ internal sealed record Grant(Service Service, IReadOnlyList<IPAddress> Addresses
     public static bool IsOthers(Service service) => service.Status?.LoadBalancer?.Ingress is [_, ..]
         && (Opening([.. service.BalancerAddresses()]) is not { Length: > 0 } opening || !$"{service.Assignment()?.Message} ".StartsWith(opening, StringComparison.Ordinal));
 
-    private static string Opening(IReadOnlyList<IPAddress> addresses) => addresses.Count == 0 ? "" : $"Reachable at {string.Join(", ", addresses)}. ";
+    /// <summary>Whether somebody has removed the addresses that we gave, as a MetalLB without a pool does.</summary>
+    public static bool IsErased(Service service) =>
+        service.Assignment()?.Status == "True" && service.Status?.LoadBalancer?.Ingress is not [_, ..];
+
+    /// <summary>A Service's addresses. Erased ones are read from the condition, so that they pass to no other.</summary>
+    public static IEnumerable<IPAddress> HeldBy(Service service)
+    {
+        var record = $"{service.Assignment()?.Message} ";
+        if (!IsErased(service) || !record.StartsWith(Reachable, StringComparison.Ordinal))
+        {
+            return service.BalancerAddresses();
+        }
+
+        var listed = record[Reachable.Length..].Split(". ")[0].Split(", ");
+        return listed.Select(text => AddressRules.TryParse(text, out var address) ? address : null).OfType<IPAddress>();
+    }
+
+    private static string Opening(IReadOnlyList<IPAddress> addresses) => addresses.Count == 0 ? "" : $"{Reachable}{string.Join(", ", addresses)}. ";
 }
 
 /// <summary>Which Service has which addresses. Pure.</summary>
@@ -65,7 +84,7 @@ internal sealed class AddressPlan(AddressPool pool, IReadOnlyList<Node> nodes, I
         var holders = new Dictionary<IPAddress, List<Service>>();
         // Of two that can no longer share, the one that has changed leaves.
         ours.OrderBy(s => s.Assignment()?.Message?.EndsWith(SharingOf(s), StringComparison.Ordinal) != true || SharingOf(s).Length == 0).ToList()
-            .ForEach(service => Give(service, family => service.BalancerAddresses().Where(a => WishOf(service, family)?.Equals(a) != false)));
+            .ForEach(service => Give(service, family => Grant.HeldBy(service).Where(a => WishOf(service, family)?.Equals(a) != false)));
 
         // Only now: a node writes its addresses itself, and could take any Service's away.
         foreach (var address in nodes.SelectMany(AddressesOf).Concat(virtualIP is null ? [] : [virtualIP]))

@@ -22,6 +22,11 @@ internal sealed class LoadBalancerController : Controller
 {
     private static readonly NamespacedName s_all = new("kube-system", LoadBalancers.Settings);
 
+    private static readonly string s_removedAdvice =
+        "Another controller removed this Service's address, and Trireme restored it. "
+        + $"To use another load balancer, such as MetalLB, set {LoadBalancers.AddressesKey} to none "
+        + $"in the ConfigMap kube-system/{LoadBalancers.Settings}, or give that one a loadBalancerClass";
+
     private readonly ISharedInformer<Service> _services;
     private readonly ISharedInformer<EndpointSlice> _slices;
     private readonly ISharedInformer<Node> _nodes;
@@ -155,6 +160,7 @@ internal sealed class LoadBalancerController : Controller
             { Reason: null } => ("Normal", "DeletedLoadBalancer", "Deleted load balancer"),
             { Trouble.Length: > 0 } => ("Warning", grant.Reason, grant.Trouble),
             { Addresses: [] } => ("Normal", "EnsuringLoadBalancer", "Waiting for another Service to release the address"),
+            _ when Grant.IsErased(grant.Service) => ("Warning", "AddressRemoved", s_removedAdvice),
             _ => ("Normal", "EnsuredLoadBalancer", grant.Message),
         };
         _events.Event(service, type, reason, message);

@@ -148,6 +148,27 @@ public sealed class LoadBalancerControllerTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task An_address_that_another_controller_removes_returns_to_the_same_service_with_a_warning()
+    {
+        Set("192.0.2.10-192.0.2.12");
+        Add("gone");
+        Add("web");
+        await _harness.StartAsync();
+        await AreAsync("gone FromPool 192.0.2.10", "web FromPool 192.0.2.11");
+
+        await _harness.EndTermAsync();
+        _harness.Api.Remove<Service>(Objects.Ns, "gone");
+        await EraseAsync();
+        _harness.StartTerm();
+
+        await AreAsync("web FromPool 192.0.2.11");
+        await _harness.UntilEventAsync(e => e is { Object: "web", Type: "Warning", Reason: "AddressRemoved" });
+
+        Task EraseAsync() =>
+            _harness.ChangeAsync<Service>("web", s => s.Status!.LoadBalancer = new LoadBalancerStatus(), status: true);
+    }
+
+    [Fact]
     public async Task Without_a_pool_services_share_the_machines_port_by_port()
     {
         Set("machines");
