@@ -14,6 +14,15 @@ internal sealed class SnapshotBinder : Reconciler<VolumeSnapshot>
 {
     public const string Finalizer = $"{ReplicatedStorage.Driver}/snapshot";
 
+    // Kubernetes' snapshot controller puts this on a claim while it is snapshotted, and the others on the snapshot.
+    private const string UpstreamClaimFinalizer = "snapshot.storage.kubernetes.io/pvc-as-source-protection";
+
+    private static readonly string[] s_upstreamFinalizers =
+    [
+        "snapshot.storage.kubernetes.io/volumesnapshot-as-source-protection",
+        "snapshot.storage.kubernetes.io/volumesnapshot-bound-protection",
+    ];
+
     private static readonly TimeSpan s_pollInterval = TimeSpan.FromSeconds(2);
 
     public SnapshotBinder(VolumeContext context, IInformerFactory informers)
@@ -219,8 +228,21 @@ internal sealed class SnapshotBinder : Reconciler<VolumeSnapshot>
             await Client.DeleteAsync<VolumeSnapshotContent>(null, snapshot.ContentName, unchanged, cancellationToken);
         }
 
+        // That controller may have been uninstalled. Its finalizers protect what ours does, except that it needs
+        // the snapshot in order to release the claim.
+        if (snapshot.IsReady && !claims.Items.Any(IsHeldSource))
+        {
+            foreach (var finalizer in s_upstreamFinalizers)
+            {
+                snapshot = await Client.SetFinalizerAsync(snapshot, finalizer, false, cancellationToken);
+            }
+        }
+
         await Client.SetFinalizerAsync(snapshot, Finalizer, false, cancellationToken);
         return null;
+
+        bool IsHeldSource(PersistentVolumeClaim claim) =>
+            claim.Metadata.Name == snapshot.SourceClaim && claim.HasFinalizer(UpstreamClaimFinalizer);
 
         bool IsRestoring(PersistentVolumeClaim claim) =>
             DataSource.SnapshotOf(claim) == snapshot.Metadata.Name && !VolumeClaims.IsBound(claim);

@@ -45,6 +45,42 @@ public sealed class VolumeControllersTests(RunningControllers cluster) : IClassF
         Assert.DoesNotContain(snapshot.Metadata.Uid!, await RbdAsync("ls", TestCeph.Pool), StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData("released", false)]
+    [InlineData("held", true)]
+    public async Task The_finalizers_of_Kubernetes_snapshot_controller_stay_only_while_it_holds_the_claim(
+        string name,
+        bool holdsClaim
+    )
+    {
+        const string Prefix = "snapshot.storage.kubernetes.io";
+        const string Foreign = "example.com/backup";
+        string[] upstream =
+        [
+            $"{Prefix}/volumesnapshot-as-source-protection",
+            $"{Prefix}/volumesnapshot-bound-protection",
+        ];
+        await cluster.ProvisionAsync(name);
+        var snapshot = await cluster.SnapshotAsync(name);
+        await cluster.PatchAsync<VolumeSnapshot>(name, Finalizers([SnapshotBinder.Finalizer, .. upstream, Foreign]));
+        if (holdsClaim)
+        {
+            await cluster.PatchAsync<PersistentVolumeClaim>(name, Finalizers([$"{Prefix}/pvc-as-source-protection"]));
+        }
+
+        await cluster.Api.DeleteAsync<VolumeSnapshot>(RunningControllers.Namespace, name, null, Token);
+
+        await cluster.UntilAsync<VolumeSnapshotContent>(snapshot.ContentName, found => found is null);
+        var left = await cluster.UntilAsync<VolumeSnapshot>(name, found =>
+            !found!.HasFinalizer(SnapshotBinder.Finalizer)
+        );
+        string[] expected = holdsClaim ? [.. upstream, Foreign] : [Foreign];
+        Assert.Equal(expected, left.Metadata.Finalizers!);
+
+        static string Finalizers(string[] names) =>
+            $$"""{"metadata": {"finalizers": ["{{string.Join("\", \"", names)}}"]} }""";
+    }
+
     [Fact]
     public async Task A_deleted_claim_stays_until_its_clone_is_bound()
     {
