@@ -12,7 +12,7 @@ namespace Trireme.Ingress.Serving;
 /// <summary>The ports on which this replica listens, kept equal to the plan. What is behind a port changes without touching its connections.</summary>
 internal sealed class OpenDoors(IPAddress address, LocalPorts ports, RequestHandler handler, TimeSpan grace, ILoggerFactory loggers, TimeProvider time)
 {
-    private const int PortsTried = 8;
+    private const int PortsTried = 32;
 
     private readonly ILogger _logger = loggers.CreateLogger("Ingress");
     private readonly Dictionary<string, Opening> _open = [];
