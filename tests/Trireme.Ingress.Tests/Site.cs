@@ -61,11 +61,11 @@ internal sealed class Site(Rig rig, string space, Echo backend)
         // Ingresses arrive in order: once a later one is served, so is this one.
         // Its rewrite tells it from a default backend, which answers for every host.
         var marker = $"marker{++_changes}.{space}.test";
-        var rewrite = $"annotations: {{{NginxAnnotations.Prefix}rewrite-target: /marker}}";
-        await rig.ApplyAsync("Ingress", space, "marker", Spec(marker, "/", "a", false), rewrite);
+        var rewrite = $"annotations: {{{NginxAnnotations.Prefix}rewrite-target: /}}";
+        await rig.ApplyAsync("Ingress", space, "marker", Spec(marker, "/marker", "a", false), rewrite);
         Plain ??= await rig.VisitorAsync("kube-system", "trireme-ingress");
         Secure ??= await rig.VisitorAsync("kube-system", "trireme-ingress", "https-443");
-        await Rig.BecomesAsync("a /marker", () => Plain.AskAsync(marker + "/"));
+        await Rig.BecomesAsync("a /", () => Plain.AskAsync(marker + "/marker"));
         return warnings;
     }
 
