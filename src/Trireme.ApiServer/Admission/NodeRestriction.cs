@@ -52,6 +52,9 @@ internal sealed class NodeRestriction(ResourceLookup lookup) : IAdmissionPlugin
                 Demand(request, request.Namespace == "kube-node-lease", "can only access leases in the \"kube-node-lease\" system namespace");
                 Demand(request, (FencingLeases.NodeOf(request.Name) ?? request.Name) == node, "can only access node lease with the same name as the requesting node");
                 break;
+            case ("" or "events.k8s.io", "events"):
+                Demand(request, !NamesOtherHost(request.Object, node) && !NamesOtherHost(request.OldObject, node), "can only write events whose source is the requesting node");
+                break;
             case ("storage.k8s.io", "csinodes"):
                 Demand(request, request.Name == node, "can only access CSINode with the same name as the requesting node");
                 break;
@@ -205,6 +208,11 @@ internal sealed class NodeRestriction(ResourceLookup lookup) : IAdmissionPlugin
             return rest;
         }
     }
+
+    // The two APIs have different names for the field.
+    private static bool NamesOtherHost(ApiDocument? occurrence, string node) =>
+        new[] { occurrence?.Find("source", "host"), occurrence?.Find("deprecatedSource", "host") }
+            .Any(host => host?.AsString() is { Length: > 0 } name && name != node);
 
     /// <summary>Equal, where nothing and an empty list or object are the same.</summary>
     private static bool IsSame(ApiNode? left, ApiNode? right)

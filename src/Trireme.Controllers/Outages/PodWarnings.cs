@@ -67,6 +67,7 @@ internal sealed class PodWarnings
         let pod = _pods.Get(warning.Metadata.Namespace, warning.InvolvedObject?.Name ?? "")
         let claim = VolumeFilling.ClaimOf(Cause.Truncate(warning.Message))
         where pod is not null && !pod.IsTerminal() && VolumeClaims.NamesOf(pod).Contains(claim)
+        where IsFromNodeOf(pod, warning)
         select new Symptom(
             Subject.OfReference(PersistentVolumeClaim.Resource.Kind, pod.Metadata.Namespace, claim),
             new(VolumeFilling.Reason, warning.Message ?? ""),
@@ -80,6 +81,10 @@ internal sealed class PodWarnings
     private static string KeyOf(string? space, string? uid) => $"{space}/{uid}";
 
     private static bool IsFilling(Event warning) => warning.Reason == VolumeFilling.Reason;
+
+    // Any node can write an event about any pod, but only in its own name.
+    private static bool IsFromNodeOf(Pod pod, Event warning) =>
+        pod.Spec?.NodeName is { Length: > 0 } node && warning.Source?.Host == node;
 
     private static bool BlocksStart(Event warning) =>
         warning.Reason == HookRunning

@@ -217,6 +217,27 @@ public sealed class NodeRestrictionTests
         static string Json(PersistentVolume volume) => System.Text.Encoding.UTF8.GetString(ModelJson.ToUtf8(volume));
     }
 
+    [Fact]
+    public async Task A_node_writes_no_event_in_the_name_of_another()
+    {
+        const string Events = "/api/v1/namespaces/default/events";
+        const string NewEvents = "/apis/events.k8s.io/v1/namespaces/default/events";
+        await using var api = await WithNodeAsync();
+
+        (await api.PostAsync(Events, From("b"))).Demand(403);
+        (await api.PostAsync(Events, From("a"))).Demand(201);
+        (await api.MergeAsync(Events + "/e", """{"count":2}""")).Demand(200);
+        (await api.MergeAsync(Events + "/e", """{"source":{"host":"b"}}""")).Demand(403);
+
+        api.User = Node("b");
+        (await api.MergeAsync(Events + "/e", """{"message":"other"}""")).Demand(403);
+        (await api.MergeAsync(Events + "/e", """{"source":{"host":"b"}}""")).Demand(403);
+        (await api.MergeAsync(NewEvents + "/e", """{"metadata":{"labels":{"a":"b"}}}""")).Demand(403);
+
+        static string From(string host) =>
+            $$"""{"metadata":{"name":"e"},"source":{"host":"{{host}}"},"involvedObject":{"kind":"Pod","namespace":"default","name":"p"} }""";
+    }
+
     private static UserInfo Node(string name) => new($"system:node:{name}", UserInfo.NodesGroup);
 
     /// <summary>An API that knows node <c>a</c>, spoken to by that node.</summary>

@@ -151,8 +151,14 @@ public sealed class OutageControllerTests : IAsyncDisposable
                     Name = "v",
                     PersistentVolumeClaim = new() { ClaimName = "data" },
                 },
+                new()
+                {
+                    Name = "w",
+                    PersistentVolumeClaim = new() { ClaimName = "slandered" },
+                },
             ];
         });
+        SeedWarning("db", VolumeFilling.Reason, VolumeFilling.Describe("slandered", "space"), host: "another-node");
         SeedWarning("db", VolumeFilling.Reason, VolumeFilling.Describe("data", "space"));
         SeedWarning("db", VolumeFilling.Reason, VolumeFilling.Describe("unused", "space"));
 
@@ -644,7 +650,7 @@ public sealed class OutageControllerTests : IAsyncDisposable
             }
         );
 
-    private void SeedWarning(string pod, string reason, string message) =>
+    private void SeedWarning(string pod, string reason, string message, string? host = null) =>
         Seed(
             new Event
             {
@@ -656,6 +662,7 @@ public sealed class OutageControllerTests : IAsyncDisposable
                     Name = pod,
                     Uid = _harness.Api.Peek<Pod>(Objects.Ns, pod)!.Metadata.Uid,
                 },
+                Source = new() { Host = host ?? _harness.Api.Peek<Pod>(Objects.Ns, pod)!.Spec!.NodeName },
                 Type = "Warning",
                 Reason = reason,
                 Message = message,
