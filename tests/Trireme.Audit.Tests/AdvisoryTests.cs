@@ -44,6 +44,18 @@ public sealed class AdvisoryTests
         Assert.Empty(CheckReport.Of(await cluster.ReadAsync() with { Runtime = runtime }, new()).Advisories);
     }
 
+    [Theory]
+    [InlineData("3.5.27", true)]
+    [InlineData("3.5.28", false)]
+    public async Task An_etcd_that_may_serve_stale_reads_is_named(string version, bool isAffected)
+    {
+        await using var cluster = new ExampleCluster(Bundled.Replace("3.5.30", version, StringComparison.Ordinal));
+
+        var advisories = CheckReport.Of(await cluster.ReadAsync(), new()).Advisories;
+
+        Assert.Equal(isAffected, advisories.Any(line => line.Contains("old data", StringComparison.Ordinal)));
+    }
+
     [Fact]
     public async Task The_runtime_is_the_one_that_the_server_reports()
     {

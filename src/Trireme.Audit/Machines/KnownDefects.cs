@@ -91,6 +91,13 @@ public static class KnownDefects
     public static IReadOnlyList<EngineDefect> EtcdAdvisories { get; } =
     [
         new(
+            "a member that was paused may answer a consistent read with old data",
+            "https://github.com/etcd-io/etcd/issues/20418",
+            new(3, 4, 42),
+            new(3, 5, 28),
+            new(3, 6, 9)
+        ),
+        new(
             "whoever reaches its ports can hold any number of unfinished TLS handshakes open",
             "https://github.com/etcd-io/etcd/security/advisories/GHSA-6vch-q96h-7gc3",
             new(3, 5, 33),
