@@ -30,7 +30,7 @@ public sealed partial record MachineConfig
     /// <summary>Hard eviction threshold for disk space, as a quantity or a percentage.</summary>
     public string? EvictionDisk { get; init; }
 
-    /// <summary>Whether the supervisor sets the kernel's panic and overcommit behaviour.</summary>
+    /// <summary>Whether the supervisor sets the kernel's panic and overcommit behaviour, and its inotify limits.</summary>
     public bool SetsKernelTunables { get; init; } = true;
 
     /// <summary>What is kept from pods, for Trireme and the operating system, on a machine of this capacity.</summary>
@@ -140,7 +140,7 @@ public sealed partial record MachineConfig
             new(
                 "kernelTunables",
                 Scope.Machine,
-                "Whether to set kernel.panic, kernel.panic_on_oops and vm.overcommit_memory; true by default",
+                "Whether to set the kernel's panic, overcommit and inotify sysctls; true by default",
                 c => c.SetsKernelTunables ? null : "false",
                 (c, v) => c with { SetsKernelTunables = IsTrue(v) }
             )

@@ -1,3 +1,4 @@
+using System.Globalization;
 using Trireme.Component.Resources;
 
 namespace Trireme.Cluster.Supervision;
@@ -15,10 +16,17 @@ internal static class KernelTunables
         ("vm/overcommit_memory", "1"),
     ];
 
+    // With cgroup v2, containerd's shims take one inotify instance for each container and sandbox. Root has 128.
+    private static readonly (string File, long Value)[] s_minimums =
+    [
+        ("fs/inotify/max_user_instances", 8192),
+        ("fs/inotify/max_user_watches", 524288),
+    ];
+
     /// <summary>False in a container or a lab machine, whose kernel belongs to the host.</summary>
     public static bool OwnsKernel => new FileInfo("/proc/self/ns/pid").LinkTarget == InitialPidNamespace;
 
-    /// <summary>Sets those that have the kernel's default, 0. Any other value is the operator's choice.</summary>
+    /// <summary>Sets switches that are 0, as any other value is the operator's choice, and raises low limits.</summary>
     /// <param name="sysctls">The directory of sysctls.</param>
     public static void Ensure(string sysctls)
     {
@@ -28,6 +36,15 @@ internal static class KernelTunables
             if (KernelFile.Number(path) == 0)
             {
                 File.WriteAllText(path, value);
+            }
+        }
+
+        foreach (var (file, minimum) in s_minimums)
+        {
+            var path = Path.Combine(sysctls, file);
+            if (KernelFile.Number(path) < minimum)
+            {
+                File.WriteAllText(path, minimum.ToString(CultureInfo.InvariantCulture));
             }
         }
     }

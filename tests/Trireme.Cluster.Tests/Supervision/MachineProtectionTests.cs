@@ -95,6 +95,19 @@ public sealed class MachineProtectionTests : IDisposable
     }
 
     [Fact]
+    public void Inotify_limits_are_raised_and_never_lowered()
+    {
+        Directory.CreateDirectory(_folder["fs/inotify"]);
+        File.WriteAllText(_folder["fs/inotify/max_user_instances"], "128\n");
+        File.WriteAllText(_folder["fs/inotify/max_user_watches"], "1048576\n");
+
+        KernelTunables.Ensure(_folder.Path);
+
+        Assert.Equal(8192, KernelFile.Number(_folder["fs/inotify/max_user_instances"]));
+        Assert.Equal(1048576, KernelFile.Number(_folder["fs/inotify/max_user_watches"]));
+    }
+
+    [Fact]
     public void A_locked_database_gets_room_to_grow_and_keeps_its_content()
     {
         Directory.CreateDirectory(_folder["member/snap"]);
