@@ -48,8 +48,10 @@ public sealed class UndeleteTests : TwoClusters
             ("PersistentVolumeClaim", "data")
         );
         await Api.DeleteAsync("PersistentVolume", "pv");
+        var deleted = await new TrashClient(Api.Client).ReadDeletionTimesAsync(["pv", "other"], Stop);
         var report = await UndeleteAsync("ns", "shop");
 
+        Assert.Equal(["pv"], deleted.Keys.Where(name => deleted[name] > DateTimeOffset.UnixEpoch));
         Assert.DoesNotContain(report.Objects, item => item.Name == "earlier");
         Assert.Equal("bWluZQ==", await Api.FieldAsync("Secret", "db", "data", "password"));
         Assert.True(ApiNode.DeepEquals(service.Spec, (await Api.FindAsync("Service", "web"))!.Spec));

@@ -71,7 +71,7 @@ internal sealed class NamespaceRoom(long maxBytes, Func<IEnumerable<WatchCache>>
         }
     }
 
-    private long Measure(string @namespace) => caches()
+    public long Measure(string @namespace) => caches()
         .Where(c => c.Resource.Namespaced)
         .DistinctBy(c => c.Resource.Prefix)
         .Sum(c => c.Read().Snapshot.Range(c.Resource.PrefixOf(@namespace)).Measure().Utf8Length);

@@ -81,7 +81,10 @@ public sealed partial class ResourceRegistry : IResourceRegistry
         var admission = PluginTable.Create(lookup, this, _quotas, names, configured, options.AdmissionPlugins, options.PodSecurity, time);
         var trash = new TrashStore(store, options.StoreRoot, options.TrashRetention, time);
         _trash = new TrashHandler(trash);
-        _trashKeeper = new TrashKeeper(trash, this, options.TrashBytesMax, _reserve.TryTakeSpare, time, loggers.CreateLogger<TrashKeeper>());
+        _trashKeeper = new TrashKeeper(trash, this, options.TrashBytesMax, _reserve.TryTakeSpare, time, loggers.CreateLogger<TrashKeeper>())
+        {
+            WarningsOf = new UndoWarnings(this, room.Measure, options.TrashBytesMax).Of,
+        };
         _objects = new ResourceStore(store, commits, admission, room, _reserve, names, options.NewUid, time, options.StoreRoot) { FeatureGates = options.FeatureGates, Trash = _trashKeeper };
         _writes = new WriteHandlers(_objects, _reads, time);
         _subresources = SubresourceTable.Create(_objects, _reads, this, options.StoreRoot, time);

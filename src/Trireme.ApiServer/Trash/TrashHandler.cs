@@ -89,7 +89,17 @@ internal sealed class TrashHandler(TrashStore trash)
     private async Task<ApiObject> ListVolumesAsync(UserInfo user, CancellationToken stop)
     {
         var volumes = await VolumesAsync("", user, stop);
-        return new() { ["names"] = ApiArray.OfStrings(volumes.Select(entry => entry.Document.Metadata.Name!)) };
+        var deleted = new ApiObject();
+        foreach (var entry in volumes.OrderBy(entry => entry.Revision))
+        {
+            deleted[entry.Document.Metadata.Name!] = entry.Deleted.ToUnixTimeMilliseconds();
+        }
+
+        return new()
+        {
+            ["names"] = ApiArray.OfStrings(volumes.Select(entry => entry.Document.Metadata.Name!)),
+            ["deleted"] = deleted,
+        };
     }
 
     private async Task<ApiObject> TakeVolumeAsync(string name, UserInfo user, CancellationToken stop)

@@ -46,6 +46,9 @@ internal sealed class TrashKeeper(
     private long _addedBytes;
     private long _skippedAt;
 
+    /// <summary>What to tell the user about a deletion whose object is kept.</summary>
+    public Func<Deletion, IEnumerable<string>> WarningsOf { get; init; } = _ => [];
+
     /// <summary>The write to commit with a deletion, if any. A large copy is written here, before it.</summary>
     public async ValueTask<Operation?> PrepareAsync(
         Deletion deletion,
@@ -56,6 +59,11 @@ internal sealed class TrashKeeper(
         if (trash.Retention == TimeSpan.Zero || !await IsKeptAsync(deletion, cancellationToken))
         {
             return null;
+        }
+
+        foreach (var warning in WarningsOf(deletion))
+        {
+            warn(warning);
         }
 
         var bytes = deletion.Entry.Value.Length;
@@ -127,7 +135,7 @@ internal sealed class TrashKeeper(
     /// <summary>Removes expired copies, and more until the rest fits. Returns the size of that rest.</summary>
     internal async Task<long> SweepAsync(long limit, CancellationToken cancellationToken)
     {
-        var (expired, kept) = (new List<string>(), new List<Kept>());
+        var (expired, kept) = (new List<string>(), new List<KeptCopy>());
         await foreach (var entry in trash.ScanAsync("", cancellationToken))
         {
             if (trash.HasExpired(entry))
@@ -136,16 +144,11 @@ internal sealed class TrashKeeper(
             }
             else
             {
-                kept.Add(
-                    new(trash.IdOf(entry), entry.CreateRevision, TrashStore.TimeOf(entry), entry.Value.Length)
-                    {
-                        Owner = OwnerOf(entry),
-                    }
-                );
+                kept.Add(Describe(entry));
             }
         }
 
-        var dropped = ChooseToDrop(kept, limit);
+        var dropped = TrashBudget.ChooseToDrop(kept, limit);
         var skipped = Volatile.Read(ref _skippedAt);
         var gap = dropped.Select(copy => copy.Deleted.ToUnixTimeMilliseconds()).Append(skipped).Max();
         await trash.RemoveAsync(expired.Concat(dropped.Select(copy => copy.Id)), cancellationToken);
@@ -160,41 +163,23 @@ internal sealed class TrashKeeper(
     }
 
     // A Namespace counts with its contents and is the oldest of them, so an incomplete one is not offered.
-    private static string OwnerOf(StoredEntry entry)
+    private KeptCopy Describe(StoredEntry entry)
     {
-        if (entry.Unreadable is not null)
+        var id = trash.IdOf(entry);
+        var kind = id.Split('/', 2)[0] switch
         {
-            return "";
-        }
-
-        var isNamespace = ObjectScanner.TextEquals(entry.Value.Span, ["plural"], "namespaces");
-        return ObjectScanner.GetString(entry.Value.Span, "object", "metadata", isNamespace ? "name" : "namespace")
-            ?? "";
-    }
-
-    /// <summary>The oldest of the namespace that has the most, so that one cannot push out the others' copies.</summary>
-    private static List<Kept> ChooseToDrop(List<Kept> kept, long limit)
-    {
-        var excess = kept.Sum(copy => copy.Bytes) - limit;
-        var largest = new PriorityQueue<Queue<Kept>, long>(
-            from copy in kept.OrderBy(copy => copy.Revision)
-            group copy by copy.Id.StartsWith(TrashStore.Volumes + "/", StringComparison.Ordinal)
-                ? null
-                : copy.Owner into owned
-            select (new Queue<Kept>(owned), -owned.Sum(copy => copy.Bytes))
-        );
-        var dropped = new List<Kept>();
-        while (excess > 0 && largest.TryDequeue(out var copies, out var negativeSize))
+            "namespaces" => CopyKind.Namespace,
+            TrashStore.Claims => CopyKind.Claim,
+            TrashStore.Volumes => CopyKind.Volume,
+            _ => CopyKind.Other,
+        };
+        var field = kind == CopyKind.Namespace ? "name" : "namespace";
+        var isReadable = entry.Unreadable is null;
+        var owner = isReadable ? ObjectScanner.GetString(entry.Value.Span, "object", "metadata", field) : null;
+        return new(id, owner ?? "", kind, entry.CreateRevision, entry.Value.Length)
         {
-            dropped.Add(copies.Dequeue());
-            excess -= dropped[^1].Bytes;
-            if (copies.Count > 0)
-            {
-                largest.Enqueue(copies, negativeSize + dropped[^1].Bytes);
-            }
-        }
-
-        return dropped;
+            Deleted = TrashStore.TimeOf(entry),
+        };
     }
 
     private async ValueTask<bool> IsKeptAsync(Deletion deletion, CancellationToken cancellationToken)
@@ -233,10 +218,5 @@ internal sealed class TrashKeeper(
                 cancellationToken
             )
             .AnyAsync(entry => entry.Document.Metadata.Uid == claim.GetString("uid"), cancellationToken);
-    }
-
-    private sealed record Kept(string Id, Revision Revision, DateTimeOffset Deleted, long Bytes)
-    {
-        public required string Owner { get; init; }
     }
 }

@@ -56,6 +56,20 @@ public sealed class TrashClient(IApiClient client)
         return [.. list.GetArray("names")?.Strings ?? throw new ConfigurationException("The trash lists no volumes")];
     }
 
+    /// <summary>When each of these PersistentVolumes was deleted; the Unix epoch if the server does not say.</summary>
+    public async Task<Dictionary<string, DateTimeOffset>> ReadDeletionTimesAsync(
+        IEnumerable<string> volumes,
+        CancellationToken cancellationToken
+    )
+    {
+        var list = await SendAsync(HttpMethod.Get, TrashEntry.VolumesPath, null, cancellationToken);
+        var times = list.GetObject("deleted");
+        return volumes.ToDictionary(
+            name => name,
+            name => DateTimeOffset.FromUnixTimeMilliseconds(times?.GetInt64(name) ?? 0)
+        );
+    }
+
     /// <summary>Removes a PersistentVolume from the trash. False if somebody else was first.</summary>
     public async Task<bool> TryTakeVolumeAsync(string name, CancellationToken cancellationToken)
     {

@@ -9,15 +9,13 @@ namespace Trireme.Volumes.Controllers;
 /// <summary>Keeps deleted volumes in Ceph for as long as their PersistentVolumes are in the trash.</summary>
 internal sealed class ReplicatedTrash(VolumeContext context, CephClient ceph) : IDeletedVolumes
 {
-    // The trash must not be the cause of the warning that storage is filling up.
-    private const int ShortPercent = StorageUsage.WarningPercent - 5;
-
     private static readonly TimeSpan s_tick = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(30);
 
     private readonly DeletedVolumes _notes = new(ceph);
+    private readonly ErasurePace _pace = new(context.Time);
     private Dictionary<string, VolumeHandle> _volumes = [];
-    private bool? _isShort;
+    private Dictionary<string, DateTimeOffset> _deleted = [];
     private volatile bool _hasChanged = true;
 
     public async Task AddAsync(string name, VolumeHandle volume, CancellationToken cancellationToken)
@@ -39,7 +37,7 @@ internal sealed class ReplicatedTrash(VolumeContext context, CephClient ceph) : 
         {
             if (_hasChanged || (remaining > 0 && context.Time.GetElapsedTime(swept) >= s_interval))
             {
-                (_hasChanged, _isShort, remaining, swept) = (false, null, 1, context.Time.GetTimestamp());
+                (_hasChanged, remaining, swept) = (false, 1, context.Time.GetTimestamp());
                 remaining = await new VolumeTrash(context.Client, this).SweepAsync(cancellationToken);
             }
         }
@@ -48,7 +46,15 @@ internal sealed class ReplicatedTrash(VolumeContext context, CephClient ceph) : 
     public async Task<IReadOnlyList<string>> ListAsync(CancellationToken cancellationToken)
     {
         _volumes = await _notes.ListAsync(cancellationToken);
-        return [.. _volumes.Keys];
+        if (_volumes.Count == 0)
+        {
+            _pace.BeginSweep(percent: 0);
+            return [];
+        }
+
+        _deleted = await new TrashClient(context.Client).ReadDeletionTimesAsync(_volumes.Keys, cancellationToken);
+        _pace.BeginSweep(await ReadPercentAsync(cancellationToken));
+        return [.. _volumes.Keys.OrderBy(name => _deleted[name])];
     }
 
     public async Task<PersistentVolume?> FindUserAsync(string name, CancellationToken cancellationToken)
@@ -57,22 +63,8 @@ internal sealed class ReplicatedTrash(VolumeContext context, CephClient ceph) : 
         return all.Items.Find(volume => VolumeContext.HandleOf(volume) == _volumes[name]);
     }
 
-    // Once for a sweep: Ceph reports freed space too late to stop after the first volume.
-    public async Task<bool> CanStayAsync(string name, CancellationToken cancellationToken)
-    {
-        if (_isShort is null)
-        {
-            var map = await context.Client.FindAsync<ConfigMap>(
-                "kube-system",
-                ReplicatedStorage.StatusConfigMap,
-                cancellationToken
-            );
-            var usage = map is null ? null : StorageReport.Of(map, context.Time.GetUtcNow()).Usage;
-            _isShort = usage?.Percent >= ShortPercent || await context.Images.IsFillingAsync(cancellationToken);
-        }
-
-        return !_isShort.Value;
-    }
+    public Task<bool> CanStayAsync(string name, CancellationToken cancellationToken) =>
+        Task.FromResult(!_pace.TryTake(_deleted[name]));
 
     public Task KeepAsync(string name, CancellationToken cancellationToken) =>
         _notes.RemoveAsync(name, cancellationToken);
@@ -96,5 +88,21 @@ internal sealed class ReplicatedTrash(VolumeContext context, CephClient ceph) : 
             context.Logger.LogWarning("Failed to erase the deleted volume {Volume}: {Error}", volume, error.Message);
             _hasChanged = true;
         }
+    }
+
+    // Without a current report, Ceph's own warning is all that is known, and it does not say how little is left.
+    private async Task<int> ReadPercentAsync(CancellationToken cancellationToken)
+    {
+        var map = await context.Client.FindAsync<ConfigMap>(
+            "kube-system",
+            ReplicatedStorage.StatusConfigMap,
+            cancellationToken
+        );
+        if (StorageReport.Of(map, context.Time.GetUtcNow()) is { Error: null, Usage: { } usage })
+        {
+            return usage.Percent;
+        }
+
+        return await context.Images.IsFillingAsync(cancellationToken) ? ErasurePace.CriticalPercent : 0;
     }
 }

@@ -56,6 +56,22 @@ public sealed class TrashKeeperTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task The_latest_deletion_stays_although_it_is_the_largest()
+    {
+        foreach (var number in Enumerable.Range(0, 9))
+        {
+            await AddAsync($"preview-{number}", $"old-{number}");
+        }
+
+        await AddAsync("shop", "first");
+        await AddAsync("shop", "second");
+
+        await _keeper.SweepAsync(10_000, Token);
+
+        Assert.Equal([.. Enumerable.Range(2, 7).Select(n => $"old-{n}"), "first", "second"], await NamesAsync());
+    }
+
+    [Fact]
     public async Task A_full_datastore_gets_no_copy_and_the_user_a_warning()
     {
         var (entry, warnings) = (await StoreAsync("shop", "settings"), new List<string>());
