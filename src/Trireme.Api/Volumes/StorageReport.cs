@@ -11,7 +11,7 @@ public enum StorageState
     Unknown,
     Healthy,
 
-    /// <summary>Copies, disks or monitors are missing, or Ceph works badly.</summary>
+    /// <summary>Copies, disks or monitors are missing, data is damaged, or Ceph works badly.</summary>
     Degraded,
 
     /// <summary>Writes to some or all volumes block.</summary>
@@ -29,7 +29,11 @@ public sealed record StorageDisk(int Osd, string Node, bool Up, bool In, long By
 /// <param name="Wanted">How many copies there should be.</param>
 /// <param name="Needed">How many copies I/O requires.</param>
 /// <param name="Active">Whether Ceph serves this data.</param>
-public sealed record StorageCopySet(IReadOnlyList<string> Nodes, int Wanted, int Needed, bool Active);
+public sealed record StorageCopySet(IReadOnlyList<string> Nodes, int Wanted, int Needed, bool Active)
+{
+    /// <summary>Whether a scrub found that the copies differ, or Ceph misses objects. Which copy is good is unknown.</summary>
+    public bool Damaged { get; init; }
+}
 
 /// <summary>A volume in Ceph without a PersistentVolume. The claim is its former NAMESPACE/NAME, if known.</summary>
 public sealed record OrphanedVolume(string Handle, long Bytes, string? Claim = null, bool Block = false)
@@ -155,6 +159,11 @@ public sealed record StorageReport(DateTimeOffset Time)
         }
 
         var affected = CopySets.Where(set => set.Nodes.Any(nodes.Contains));
+        if (affected.Any(set => set.Damaged))
+        {
+            return "it may hold the only good copy of damaged data";
+        }
+
         if (affected.Any(set => set.Nodes.Count(node => !nodes.Contains(node)) < set.Needed))
         {
             return "replicated volumes would have too few copies and block";

@@ -63,7 +63,7 @@ internal sealed record CephState(
             !Groups.GetProperty("pg_ready").GetBoolean() || groups.Exists(g => Text(g.Group, "state") == "unknown");
         var sets = groups
             .Select(g => CopySetOf(g.Pool, g.Group, disks))
-            .DistinctBy(set => (string.Join(' ', set.Nodes), set.Wanted, set.Needed, set.Active));
+            .DistinctBy(set => (string.Join(' ', set.Nodes), set.Wanted, set.Needed, set.Active, set.Damaged));
         return new StorageReport(now)
         {
             Error = isSettling && disks.Exists(disk => disk.Up) ? "Ceph is still collecting its disks' status" : null,
@@ -96,13 +96,22 @@ internal sealed record CephState(
             pool.GetProperty("size").GetInt32(),
             needed,
             Active: states.Contains("active") && serving >= needed
-        );
+        )
+        {
+            Damaged = PlacementGroup.IsDamage(states),
+        };
     }
 
     private IEnumerable<string> ProblemsOf(IEnumerable<JsonElement> groups)
     {
         var problems = CephMaps.FailingChecks(Health).Where(s_problems.ContainsKey).Select(check => s_problems[check]);
-        var isLaggy = groups.Any(group => Text(group, "state").Split('+').Contains("laggy"));
+        var states = groups.SelectMany(group => Text(group, "state").Split('+')).ToHashSet(StringComparer.Ordinal);
+        if (PlacementGroup.IsDamage(states))
+        {
+            problems = problems.Prepend("some data is damaged: see 'ceph health detail'");
+        }
+
+        var isLaggy = states.Contains("laggy");
         return isLaggy ? problems.Append("disks do not answer each other in time") : problems;
     }
 

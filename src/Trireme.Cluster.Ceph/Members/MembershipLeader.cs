@@ -20,6 +20,7 @@ internal sealed partial class MembershipLeader(
 {
     private readonly DataPlacement _placement = new(ceph);
     private readonly DrainExclusion _gate = new(client, gate, time);
+    private readonly DamageRepair _repair = new(ceph, gate, time);
     private bool _isBusy;
 
     /// <returns>Whether work is under way.</returns>
@@ -133,7 +134,9 @@ internal sealed partial class MembershipLeader(
             return await SuspendAsync(osd, fault, cancellationToken) ?? waiting;
         }
 
+        var unrepaired = await _repair.RoundAsync(maps, cancellationToken);
         return waiting
+            ?? unrepaired
             ?? DescribeHold(round)
             ?? await RestartOutdatedAsync(round, maps, assignments, cancellationToken);
     }

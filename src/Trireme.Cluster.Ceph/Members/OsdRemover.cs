@@ -122,6 +122,12 @@ internal sealed class OsdRemover(
                 {
                     return held;
                 }
+
+                var groups = await PlacementGroup.ListAsync(ceph, cancellationToken);
+                if (!isForced && CheckDamage(targets, groups) is { } damage)
+                {
+                    return Blocked(damage);
+                }
             }
 
             Draining.UnionWith(targets.Select(osd => osd.Uuid));
@@ -133,6 +139,15 @@ internal sealed class OsdRemover(
         return removal with { IsBlocked = false, Message = waiting ?? $"removing {next.Name}" };
 
         StorageRemoval Blocked(string reason) => removal with { IsBlocked = true, Message = reason };
+    }
+
+    /// <summary>Why these OSDs must keep their data, or null. A move copies the primary's, which may be the bad one.</summary>
+    public static string? CheckDamage(IEnumerable<OsdEntry> targets, PlacementGroup[] groups)
+    {
+        var holders = groups.Where(group => PlacementGroup.IsDamage(group.States)).SelectMany(group => group.Acting);
+        return targets.FirstOrDefault(osd => holders.Contains(osd.Id)) is { } needed
+            ? $"{needed.Name} may hold the only good copy of damaged data: repair it first, or pass --force"
+            : null;
     }
 
     /// <summary>Checks the output of 'osd df' for room on the remaining OSDs.</summary>

@@ -5,6 +5,8 @@ namespace Trireme.Cluster.Members;
 /// <summary>A placement group's states, and the OSDs that serve it.</summary>
 internal sealed record PlacementGroup(string[] States, int[] Acting)
 {
+    public string Id { get; init; } = "";
+
     /// <summary>The OSDs that should hold it.</summary>
     public int[] Up { get; init; } = [];
 
@@ -13,6 +15,9 @@ internal sealed record PlacementGroup(string[] States, int[] Acting)
     public bool IsClean => IsActive && States.Contains("clean");
 
     private bool IsActive => States.Contains("active") && !States.Contains("stale");
+
+    public static bool IsDamage(IEnumerable<string> states) =>
+        states.Any(state => state is "inconsistent" or "failed_repair" or "recovery_unfound" or "backfill_unfound");
 
     public static async Task<PlacementGroup[]> ListAsync(CephClient ceph, CancellationToken cancellationToken)
     {
@@ -29,6 +34,7 @@ internal sealed record PlacementGroup(string[] States, int[] Acting)
                     [.. CephMaps.Items(group, "acting").Select(osd => osd.GetInt32())]
                 )
                 {
+                    Id = CephMaps.Text(group, "pgid"),
                     Up = [.. CephMaps.Items(group, "up").Select(osd => osd.GetInt32())],
                 }),
         ];

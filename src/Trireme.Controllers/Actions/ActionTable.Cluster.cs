@@ -206,6 +206,16 @@ public static partial class ActionTable
                 IsGated = true,
                 Journal = ["Storage"],
             },
+            new("Repair damaged data in Ceph", "guides/replicated-storage.md#damaged-data")
+            {
+                Evidence = "A deep scrub shows an error on each bad copy, and equal checksums on the others",
+                Check = "Ceph verifies the result; storage is degraded until then",
+                WayBack = "Backups",
+                Deadline = "It is repeated after an hour",
+                StopsInPause = true,
+                IsGated = true,
+                Journal = ["Storage"],
+            },
             new("Restart Ceph on a machine", "guides/container-runtime.md#hung-components")
             {
                 Evidence = "Its clock was set back by over 20 s while the daemons ran",

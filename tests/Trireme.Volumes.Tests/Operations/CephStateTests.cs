@@ -2,6 +2,7 @@ using System.Text.Json;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Volumes;
 using Trireme.Cluster.Health;
+using Trireme.Cluster.Members;
 
 namespace Trireme.Volumes.Tests.Operations;
 
@@ -19,6 +20,8 @@ public sealed class CephStateTests
     [InlineData("active+undersized", "01", "", "01", "12", "Degraded 0 0 ")]
     [InlineData("undersized+degraded+peered", "0", "0", "0", "012", "Unavailable -1 1 n1,n2")]
     [InlineData("active+clean+laggy", "012", "", "012", "012", "Degraded 1 1 n0,n1,n2")]
+    [InlineData("active+clean+inconsistent", "012", "", "012", "012", "Degraded 1 1 ")]
+    [InlineData("active+clean+scrubbing+deep", "012", "", "012", "012", "Healthy 1 1 n0,n1,n2")]
     [InlineData("unknown", "", "", "012", "012", "Unknown   ")]
     public void Only_complete_reachable_copies_count(
         string state,
@@ -79,6 +82,22 @@ public sealed class CephStateTests
 
         Assert.Equal(state, report.State);
         Assert.EndsWith(summary, report.Summary, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void Damage_is_named_and_holds_the_nodes_and_disks_with_a_copy()
+    {
+        const string State = "active+clean+inconsistent";
+        var report = StorageReport.Of(Map(Report(State, "012", "", "012", "012").ToJson()), s_now);
+        PlacementGroup[] groups = [new(State.Split('+'), [0, 1, 2]), new(["active", "clean"], [1, 2, 3])];
+
+        Assert.Contains("some data is damaged", report.Summary, StringComparison.Ordinal);
+        Assert.Equal("it may hold the only good copy of damaged data", report.ImpactOfLosing(["n1"]));
+        Assert.Null(report.ImpactOfLosing(["diskless"]));
+        Assert.StartsWith("osd.1 may hold", OsdRemover.CheckDamage([Osd(1)], groups), StringComparison.Ordinal);
+        Assert.Null(OsdRemover.CheckDamage([Osd(3)], groups));
+
+        static OsdEntry Osd(int id) => new(id, Guid.Empty, $"n{id}", null, IsUp: true, Weight: 1);
     }
 
     [Fact]
