@@ -48,7 +48,7 @@ public sealed class UndeleteTests : TwoClusters
             ("PersistentVolumeClaim", "data")
         );
         await Api.DeleteAsync("PersistentVolume", "pv");
-        var deleted = await new TrashClient(Api.Client).ReadDeletionTimesAsync(["pv", "other"], Stop);
+        var deleted = await new TrashClient(Api.Client).ReadDeletionTimesAsync(Stop);
         var report = await UndeleteAsync("ns", "shop");
 
         Assert.Equal(["pv"], deleted.Keys.Where(name => deleted[name] > DateTimeOffset.UnixEpoch));

@@ -51,6 +51,9 @@ public sealed record StorageUsage(long UsedBytes, long AvailableBytes, int Perce
 {
     public const int WarningPercent = 70;
 
+    /// <summary>From here on, deleted volumes are erased at once, because writes will soon block.</summary>
+    public const int CriticalPercent = 80;
+
     public bool Full => Percent >= LimitPercent;
 }
 
@@ -60,6 +63,9 @@ public sealed record StorageReport(DateTimeOffset Time)
 {
     /// <summary>Its key in <see cref="ReplicatedStorage.StatusConfigMap"/>.</summary>
     public const string Key = "report";
+
+    /// <summary>The entry of <see cref="Problems"/> for data that a scrub found damaged.</summary>
+    public const string DamageProblem = "some data is damaged";
 
     /// <summary>An older report says nothing about the present.</summary>
     public static readonly TimeSpan MaxAge = TimeSpan.FromSeconds(60);
@@ -159,7 +165,11 @@ public sealed record StorageReport(DateTimeOffset Time)
         }
 
         var affected = CopySets.Where(set => set.Nodes.Any(nodes.Contains));
-        if (affected.Any(set => set.Damaged))
+
+        // A set does not name the nodes whose copy lacks an object, and those hold the rest of it.
+        var hasWorkingDisk = Disks.Any(disk => disk.Up && nodes.Contains(disk.Node));
+        var mayHoldDamaged = hasWorkingDisk && CopySets.Any(set => set.Damaged && set.Nodes.Count < set.Wanted);
+        if (mayHoldDamaged || affected.Any(set => set.Damaged))
         {
             return "it may hold the only good copy of damaged data";
         }

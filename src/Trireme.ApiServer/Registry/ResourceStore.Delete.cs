@@ -156,19 +156,19 @@ internal sealed partial class ResourceStore
         }
 
         changes.AddRange(others);
+        await KeepCopyAsync(request, entry, old, isFinal: !marked, changes, admitted.DryRun);
         if (request.DryRun || options.DryRun)
         {
             return attempt.IsFresh ? (WithVersion(obj, entry.ModRevision), !marked) : null;
         }
 
-        await KeepCopyAsync(request, entry, old, isFinal: !marked, changes);
         var outcome = await commits.CommitAsync(request, changes);
         return outcome.Succeeded ? (WithVersion(obj, outcome.Revision), !marked) : null;
     }
 
-    private async ValueTask KeepCopyAsync(WriteRequest request, StoredEntry entry, ApiDocument old, bool isFinal, ChangeSet changes)
+    private async ValueTask KeepCopyAsync(WriteRequest request, StoredEntry entry, ApiDocument old, bool isFinal, ChangeSet changes, bool isDryRun = false)
     {
-        var deletion = new Deletion(request.Resource.Definition.GroupResource, entry, old, isFinal, request.User.Name);
+        var deletion = new Deletion(request.Resource.Definition.GroupResource, entry, old, isFinal, request.User.Name) { IsDryRun = isDryRun };
         if (await Trash.PrepareAsync(deletion, request.Warn, request.Cancelled) is { } copy)
         {
             changes.Add(copy);

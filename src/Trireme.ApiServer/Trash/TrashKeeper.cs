@@ -16,7 +16,11 @@ namespace Trireme.ApiServer.Trash;
 /// <param name="Old">The object before the request.</param>
 /// <param name="IsFinal">Whether the object is gone afterwards.</param>
 /// <param name="User">Who asks.</param>
-internal sealed record Deletion(GroupResource Resource, StoredEntry Entry, ApiDocument Old, bool IsFinal, string User);
+internal sealed record Deletion(GroupResource Resource, StoredEntry Entry, ApiDocument Old, bool IsFinal, string User)
+{
+    /// <summary>Whether only its warnings are wanted.</summary>
+    public bool IsDryRun { get; init; }
+}
 
 /// <summary>Decides what enters the trash, and keeps the trash within its age and size.</summary>
 /// <param name="trash">The copies.</param>
@@ -64,6 +68,11 @@ internal sealed class TrashKeeper(
         foreach (var warning in WarningsOf(deletion))
         {
             warn(warning);
+        }
+
+        if (deletion.IsDryRun)
+        {
+            return null;
         }
 
         var bytes = deletion.Entry.Value.Length;

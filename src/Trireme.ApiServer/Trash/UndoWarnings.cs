@@ -1,4 +1,5 @@
 using Trireme.Api.Documents;
+using Trireme.Api.Models;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Volumes;
 using Trireme.ApiServer.Requests;
@@ -9,7 +10,8 @@ namespace Trireme.ApiServer.Trash;
 /// <param name="reader">Finds claims and volumes.</param>
 /// <param name="measure">The bytes of a namespace's objects.</param>
 /// <param name="maxBytes">The size of the trash.</param>
-internal sealed class UndoWarnings(IResourceReader reader, Func<string, long> measure, long maxBytes)
+/// <param name="time">Tells whether the report on storage is current.</param>
+internal sealed class UndoWarnings(IResourceReader reader, Func<string, long> measure, long maxBytes, TimeProvider time)
 {
     private const int MaxNames = 3;
 
@@ -35,8 +37,8 @@ internal sealed class UndoWarnings(IResourceReader reader, Func<string, long> me
     private static string DataWarning(List<string> claims)
     {
         var others = claims.Count > MaxNames ? $" and {claims.Count - MaxNames} more" : "";
-        return "this cannot be undone: the trash keeps only local and replicated volumes, "
-            + $"and the data of these claims will be erased: {string.Join(", ", claims.Take(MaxNames))}{others}";
+        return "this cannot be undone: the trash keeps only local volumes, and replicated ones while storage is under "
+            + $"{StorageUsage.CriticalPercent}% full, so the data of these claims will be erased: {string.Join(", ", claims.Take(MaxNames))}{others}";
     }
 
     private IEnumerable<string> OfNamespace(string name)
@@ -64,10 +66,16 @@ internal sealed class UndoWarnings(IResourceReader reader, Func<string, long> me
             return false;
         }
 
-        var volume = ApiDocument.Parse(found.Json.Span);
-        var isOurs =
-            volume.Metadata.GetAnnotation(LocalVolumes.ProvisionedBy) == LocalVolumes.Provisioner
-            || found.Field("spec.csi.driver") == ReplicatedStorage.Driver;
-        return !isOurs && found.Field("spec.persistentVolumeReclaimPolicy") != PersistentVolumeReclaimPolicy.Retain;
+        var provisioner = ApiDocument.Parse(found.Json.Span).Metadata.GetAnnotation(LocalVolumes.ProvisionedBy);
+        var isKept =
+            provisioner == LocalVolumes.Provisioner
+            || found.Field("spec.persistentVolumeReclaimPolicy") == PersistentVolumeReclaimPolicy.Retain
+            || (found.Field("spec.csi.driver") == ReplicatedStorage.Driver && !IsStorageNearlyFull());
+        return !isKept;
     }
+
+    private bool IsStorageNearlyFull() =>
+        reader.Get("", "configmaps", "kube-system", ReplicatedStorage.StatusConfigMap) is { } status
+        && StorageReport.Of(ModelJson.Read<ConfigMap>(status.Json.Span), time.GetUtcNow())
+            is { Error: null, Usage.Percent: >= StorageUsage.CriticalPercent };
 }

@@ -56,18 +56,20 @@ public sealed class TrashClient(IApiClient client)
         return [.. list.GetArray("names")?.Strings ?? throw new ConfigurationException("The trash lists no volumes")];
     }
 
-    /// <summary>When each of these PersistentVolumes was deleted; the Unix epoch if the server does not say.</summary>
-    public async Task<Dictionary<string, DateTimeOffset>> ReadDeletionTimesAsync(
-        IEnumerable<string> volumes,
-        CancellationToken cancellationToken
-    )
+    /// <summary>When the PersistentVolumes in the trash were deleted. Empty if the server is of release 0.4.0.</summary>
+    public async Task<Dictionary<string, DateTimeOffset>> ReadDeletionTimesAsync(CancellationToken cancellationToken)
     {
         var list = await SendAsync(HttpMethod.Get, TrashEntry.VolumesPath, null, cancellationToken);
-        var times = list.GetObject("deleted");
-        return volumes.ToDictionary(
-            name => name,
-            name => DateTimeOffset.FromUnixTimeMilliseconds(times?.GetInt64(name) ?? 0)
-        );
+        var times = new Dictionary<string, DateTimeOffset>();
+        foreach (var name in list.GetArray("names")?.Strings ?? [])
+        {
+            if (list.GetObject("deleted")?.GetInt64(name) is { } milliseconds)
+            {
+                times[name] = DateTimeOffset.FromUnixTimeMilliseconds(milliseconds);
+            }
+        }
+
+        return times;
     }
 
     /// <summary>Removes a PersistentVolume from the trash. False if somebody else was first.</summary>

@@ -105,13 +105,14 @@ internal sealed record CephState(
     private IEnumerable<string> ProblemsOf(IEnumerable<JsonElement> groups)
     {
         var problems = CephMaps.FailingChecks(Health).Where(s_problems.ContainsKey).Select(check => s_problems[check]);
-        var states = groups.SelectMany(group => Text(group, "state").Split('+')).ToHashSet(StringComparer.Ordinal);
-        if (PlacementGroup.IsDamage(states))
+
+        // In Ceph's own pools too, because damage there also holds removals and restarts.
+        if (PlacementGroup.IsDamage(Items(Groups, "pg_stats").SelectMany(group => Text(group, "state").Split('+'))))
         {
-            problems = problems.Prepend("some data is damaged: see 'ceph health detail'");
+            problems = problems.Prepend(StorageReport.DamageProblem);
         }
 
-        var isLaggy = states.Contains("laggy");
+        var isLaggy = groups.Any(group => Text(group, "state").Split('+').Contains("laggy"));
         return isLaggy ? problems.Append("disks do not answer each other in time") : problems;
     }
 

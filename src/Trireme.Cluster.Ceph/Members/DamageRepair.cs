@@ -17,7 +17,7 @@ internal sealed class DamageRepair(CephClient ceph, StorageGate gate, TimeProvid
     private long? _checkedAt;
     private string? _waiting;
 
-    /// <returns>What keeps damage from being repaired, if anything.</returns>
+    /// <returns>The state of the repair; null without damage.</returns>
     public async Task<string?> RoundAsync(CephMaps maps, CancellationToken cancellationToken)
     {
         if (_checkedAt is { } last && time.GetElapsedTime(last) < s_checkInterval)
@@ -51,13 +51,16 @@ internal sealed class DamageRepair(CephClient ceph, StorageGate gate, TimeProvid
             _waiting = await AdvanceAsync(group, maps, cancellationToken) ?? _waiting;
         }
 
-        if (Array.Find(damaged, group => IsHandled(group, ScrubVerdict.Ambiguous)) is { } ambiguous)
-        {
-            _waiting ??= $"Placement group {ambiguous.Id} is not repaired, because no copy is known to be good";
-        }
-
-        return _waiting;
+        return _waiting ??= damaged
+            .OrderBy(group => IsHandled(group, ScrubVerdict.Repairable))
+            .Select(Describe)
+            .FirstOrDefault();
     }
+
+    private string Describe(PlacementGroup group) =>
+        IsHandled(group, ScrubVerdict.Repairable)
+            ? $"Placement group {group.Id} is damaged, and its repair was requested"
+            : $"Placement group {group.Id} is damaged, and no copy is known to be good";
 
     private bool IsHandled(PlacementGroup group, ScrubVerdict verdict) => _handled.ContainsKey((group.Id, verdict));
 

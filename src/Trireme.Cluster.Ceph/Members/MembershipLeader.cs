@@ -131,10 +131,16 @@ internal sealed partial class MembershipLeader(
             || await _placement.ReconcileAsync(maps, round.Nodes, remover.Draining, cancellationToken);
         if (faulty is var (osd, fault))
         {
-            return await SuspendAsync(osd, fault, cancellationToken) ?? waiting;
+            waiting = await SuspendAsync(osd, fault, cancellationToken) ?? waiting;
         }
 
+        // Also while a suspension waits: it may wait for a drain, which waits for the repair.
         var unrepaired = await _repair.RoundAsync(maps, cancellationToken);
+        if (faulty is not null)
+        {
+            return waiting ?? unrepaired;
+        }
+
         return waiting
             ?? unrepaired
             ?? DescribeHold(round)

@@ -336,6 +336,11 @@ public sealed class StorageAdmin(IApiClient client, TimeProvider time, Action<st
     private async Task<string?> PendingHealthAsync(CancellationToken cancellationToken)
     {
         var report = await ReportAsync(cancellationToken);
+        if (report.Problems.Contains(StorageReport.DamageProblem))
+        {
+            return $"{StorageReport.DamageProblem}: see 'trireme storage status'";
+        }
+
         if (report is not { State: StorageState.Healthy, MonitorsCanLose: > 0 })
         {
             return "Ceph does not have three copies and three monitors yet";

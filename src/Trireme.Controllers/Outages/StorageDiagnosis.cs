@@ -92,6 +92,14 @@ internal sealed class StorageDiagnosis
             yield return new(Subject.Part("Storage space"), new("StorageFilling", space), OutageKind.StorageFilling);
         }
 
+        // Damage can last for days, and its alert must not stand in for that of a disk which fails meanwhile.
+        if (report.Problems.Contains(StorageReport.DamageProblem))
+        {
+            var damage = new Cause("DataDamaged", "some data of replicated storage is damaged and not yet repaired");
+            yield return new(Subject.Part("Stored data"), damage, OutageKind.StorageDegraded);
+            report = report with { Problems = [.. report.Problems.Except([StorageReport.DamageProblem])] };
+        }
+
         if (report.State == StorageState.Healthy)
         {
             yield break;

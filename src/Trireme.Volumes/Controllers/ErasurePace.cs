@@ -9,9 +9,6 @@ namespace Trireme.Volumes.Controllers;
 /// </remarks>
 internal sealed class ErasurePace(TimeProvider time)
 {
-    /// <summary>From here on everything goes at once, because writes will soon block.</summary>
-    public const int CriticalPercent = 80;
-
     // Old volumes in the trash must not be the cause of the warning that storage is filling up.
     private const int ShortPercent = StorageUsage.WarningPercent - 5;
     private const int MaxRound = 1024;
@@ -29,7 +26,7 @@ internal sealed class ErasurePace(TimeProvider time)
     /// <param name="percent">How full the fullest disk is.</param>
     public void BeginSweep(int percent)
     {
-        (_isCritical, _allowed) = (percent >= CriticalPercent, 0);
+        (_isCritical, _allowed) = (percent >= StorageUsage.CriticalPercent, 0);
         if (percent < ShortPercent)
         {
             (_round, _erasedAt) = (1, null);

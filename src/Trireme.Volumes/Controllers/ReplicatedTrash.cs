@@ -12,6 +12,7 @@ internal sealed class ReplicatedTrash(VolumeContext context, CephClient ceph) : 
     private static readonly TimeSpan s_tick = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(30);
 
+    private readonly CephClient _ceph = ceph;
     private readonly DeletedVolumes _notes = new(ceph);
     private readonly ErasurePace _pace = new(context.Time);
     private Dictionary<string, VolumeHandle> _volumes = [];
@@ -52,9 +53,9 @@ internal sealed class ReplicatedTrash(VolumeContext context, CephClient ceph) : 
             return [];
         }
 
-        _deleted = await new TrashClient(context.Client).ReadDeletionTimesAsync(_volumes.Keys, cancellationToken);
+        _deleted = await new TrashClient(context.Client).ReadDeletionTimesAsync(cancellationToken);
         _pace.BeginSweep(await ReadPercentAsync(cancellationToken));
-        return [.. _volumes.Keys.OrderBy(name => _deleted[name])];
+        return [.. _volumes.Keys.OrderBy(DeletedAt)];
     }
 
     public async Task<PersistentVolume?> FindUserAsync(string name, CancellationToken cancellationToken)
@@ -64,7 +65,7 @@ internal sealed class ReplicatedTrash(VolumeContext context, CephClient ceph) : 
     }
 
     public Task<bool> CanStayAsync(string name, CancellationToken cancellationToken) =>
-        Task.FromResult(!_pace.TryTake(_deleted[name]));
+        Task.FromResult(!_pace.TryTake(DeletedAt(name)));
 
     public Task KeepAsync(string name, CancellationToken cancellationToken) =>
         _notes.RemoveAsync(name, cancellationToken);
@@ -90,7 +91,9 @@ internal sealed class ReplicatedTrash(VolumeContext context, CephClient ceph) : 
         }
     }
 
-    // Without a current report, Ceph's own warning is all that is known, and it does not say how little is left.
+    // One without a time may have entered the trash a moment ago.
+    private DateTimeOffset DeletedAt(string name) => _deleted.GetValueOrDefault(name, context.Time.GetUtcNow());
+
     private async Task<int> ReadPercentAsync(CancellationToken cancellationToken)
     {
         var map = await context.Client.FindAsync<ConfigMap>(
@@ -103,6 +106,13 @@ internal sealed class ReplicatedTrash(VolumeContext context, CephClient ceph) : 
             return usage.Percent;
         }
 
-        return await context.Images.IsFillingAsync(cancellationToken) ? ErasurePace.CriticalPercent : 0;
+        // Without a current report, Ceph's own warnings give a lower bound.
+        var checks = (await _ceph.QueryAsync(new("health"), cancellationToken)).GetProperty("checks");
+        if (checks.EnumerateObject().Any(check => check.Name is "OSD_BACKFILLFULL" or "OSD_FULL" or "POOL_FULL"))
+        {
+            return StorageUsage.CriticalPercent;
+        }
+
+        return checks.TryGetProperty("OSD_NEARFULL", out _) ? StorageUsage.WarningPercent : 0;
     }
 }

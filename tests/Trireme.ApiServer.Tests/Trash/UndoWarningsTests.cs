@@ -22,9 +22,21 @@ public sealed class UndoWarningsTests : IAsyncDisposable
     [Theory]
     [InlineData("other.example.org", "Delete", 1)]
     [InlineData("other.example.org", "Retain", 0)]
-    [InlineData(ReplicatedStorage.Driver, "Delete", 0)]
-    public async Task Data_that_the_trash_cannot_keep_is_named(string driver, string policy, int warnings)
+    [InlineData(ReplicatedStorage.Driver, "Delete", 0, 79)]
+    [InlineData(ReplicatedStorage.Driver, "Delete", 1, 80)]
+    public async Task Data_that_the_trash_cannot_keep_is_named(
+        string driver,
+        string policy,
+        int warnings,
+        int percent = 0
+    )
     {
+        var report = new StorageReport(TimeProvider.System.GetUtcNow()) { Usage = new(1, 1, percent, 90) };
+        await _api.WithNamespaceAsync("kube-system");
+        await CreateAsync(
+            "/api/v1/namespaces/kube-system/configmaps",
+            $"metadata:\n  name: {ReplicatedStorage.StatusConfigMap}\ndata:\n  report: '{report.ToJson()}'"
+        );
         await _api.WithNamespaceAsync("shop");
         await CreateAsync(
             "/api/v1/persistentvolumes",
@@ -45,7 +57,7 @@ public sealed class UndoWarningsTests : IAsyncDisposable
             """
         );
 
-        foreach (var path in (string[])[Shop + "/persistentvolumeclaims/orders", Shop])
+        foreach (var path in (string[])[Shop + "?dryRun=All", Shop + "/persistentvolumeclaims/orders", Shop])
         {
             (await _api.DeleteAsync(path)).Demand();
 

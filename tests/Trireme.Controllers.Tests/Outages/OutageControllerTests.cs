@@ -106,6 +106,14 @@ public sealed class OutageControllerTests : IAsyncDisposable
         );
     }
 
+    [Fact]
+    public async Task Damaged_data_and_a_failed_disk_have_an_alert_each()
+    {
+        SeedStorage(down: "n1", percent: 10, StorageReport.DamageProblem);
+
+        await ExpectAsync("StorageDegraded Replicated storage", "StorageDegraded Stored data");
+    }
+
     [Theory]
     [InlineData("ContainerCreating", "FailedMount", "secret login not found", "volumes: secret login not found.")]
     [InlineData("ContainerCreating", "PostStartHookRunning", "The hook hangs", "does not start. The hook hangs.")]
@@ -670,7 +678,7 @@ public sealed class OutageControllerTests : IAsyncDisposable
             }
         );
 
-    private void SeedStorage(string down, int percent = 10)
+    private void SeedStorage(string down, int percent = 10, params string[] problems)
     {
         _refreshStorage = () =>
         {
@@ -679,6 +687,7 @@ public sealed class OutageControllerTests : IAsyncDisposable
                 Disks = [new(0, down, false, true, 1, 0)],
                 CopySets = [new(["a", "b"], 3, 2, true)],
                 Usage = new(0, 0, percent, 90),
+                Problems = problems,
             };
             Seed(
                 new ConfigMap

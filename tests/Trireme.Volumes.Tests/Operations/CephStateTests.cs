@@ -22,6 +22,7 @@ public sealed class CephStateTests
     [InlineData("active+clean+laggy", "012", "", "012", "012", "Degraded 1 1 n0,n1,n2")]
     [InlineData("active+clean+inconsistent", "012", "", "012", "012", "Degraded 1 1 ")]
     [InlineData("active+clean+scrubbing+deep", "012", "", "012", "012", "Healthy 1 1 n0,n1,n2")]
+    [InlineData("active+recovery_unfound+degraded", "012", "", "012", "012", "Degraded -2 1 ")]
     [InlineData("unknown", "", "", "012", "012", "Unknown   ")]
     public void Only_complete_reachable_copies_count(
         string state,
