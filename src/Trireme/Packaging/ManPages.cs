@@ -114,7 +114,7 @@ internal static class ManPages
                 '-' => @"\-",
                 '\'' => @"\(aq",
                 '"' => @"\(dq",
-                ',' => @",\:", // a long list may be broken there
+                ',' or '|' => $@"{character}\:", // a long list may be broken there
                 '`' => @"\(ga",
                 '^' => @"\(ha",
                 '~' => @"\(ti",
