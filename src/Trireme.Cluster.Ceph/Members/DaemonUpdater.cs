@@ -69,6 +69,11 @@ internal static class DaemonUpdater
         }
 
         var groups = await PlacementGroup.ListAsync(ceph, cancellationToken);
+        if (groups.Any(group => PlacementGroup.IsDamage(group.States)))
+        {
+            return "some data is damaged";
+        }
+
         return groups.All(group => group.IsClean) ? null : "some data has fewer than three copies";
     }
 }

@@ -8,86 +8,82 @@ internal sealed class DamageRepair(CephClient ceph, StorageGate gate, TimeProvid
 {
     private const int MaxGroupsPerRound = 4;
 
-    private static readonly TimeSpan s_checkInterval = TimeSpan.FromSeconds(20);
-
     // Each request reads a whole placement group, and one that did not help will not help a minute later.
     private static readonly TimeSpan s_retryInterval = TimeSpan.FromHours(1);
 
-    private readonly Dictionary<(string Group, ScrubVerdict Verdict), long> _handled = [];
-    private long? _checkedAt;
-    private string? _waiting;
+    // Listing a group's damage starts a process, and a pause or a deep scrub can last for hours.
+    private static readonly TimeSpan s_judgeInterval = TimeSpan.FromSeconds(20);
 
-    /// <returns>The state of the repair; null without damage.</returns>
-    public async Task<string?> RoundAsync(CephMaps maps, CancellationToken cancellationToken)
+    private readonly Dictionary<string, Repair> _repairs = [];
+
+    /// <summary>Advances the repairs, and returns the one that most needs attention; null without damage.</summary>
+    public async Task<Repair?> RoundAsync(
+        CephMaps maps,
+        IEnumerable<string> failingChecks,
+        CancellationToken cancellationToken
+    )
     {
-        if (_checkedAt is { } last && time.GetElapsedTime(last) < s_checkInterval)
-        {
-            return _waiting;
-        }
-
-        (_checkedAt, _waiting) = (time.GetTimestamp(), null);
-        if (!CephMaps.FailingChecks(await ceph.QueryAsync(new("health"), cancellationToken)).Contains("PG_DAMAGED"))
-        {
-            _handled.Clear();
-            return null;
-        }
-
-        var groups = await PlacementGroup.ListAsync(ceph, cancellationToken);
+        var groups = failingChecks.Contains("PG_DAMAGED")
+            ? await PlacementGroup.ListAsync(ceph, cancellationToken)
+            : [];
         var damaged = Array.FindAll(groups, group => group.States.Contains("inconsistent"));
-        foreach (var (key, handledAt) in _handled)
+        foreach (var repaired in _repairs.Keys.Except(damaged.Select(group => group.Id)).ToList())
         {
-            if (time.GetElapsedTime(handledAt) >= s_retryInterval || !damaged.Any(group => group.Id == key.Group))
-            {
-                _handled.Remove(key);
-            }
+            _repairs.Remove(repaired);
         }
 
         var due = damaged
-            .Where(group => group.IsClean && !group.States.Contains("scrubbing"))
-            .Where(group => !IsHandled(group, ScrubVerdict.Repairable) && !IsHandled(group, ScrubVerdict.Ambiguous))
-            .OrderBy(group => IsHandled(group, ScrubVerdict.NeedsDeepScrub));
+            .Where(group => group.IsClean && !group.States.Contains("scrubbing") && IsDue(RepairOf(group)))
+            .OrderBy(group => RepairOf(group).JudgedAt);
         foreach (var group in due.Take(MaxGroupsPerRound))
         {
-            _waiting = await AdvanceAsync(group, maps, cancellationToken) ?? _waiting;
+            _repairs[group.Id] = await AdvanceAsync(group, maps, cancellationToken);
         }
 
-        return _waiting ??= damaged
-            .OrderBy(group => IsHandled(group, ScrubVerdict.Repairable))
-            .Select(Describe)
-            .FirstOrDefault();
+        return damaged.Select(RepairOf).MinBy(repair => repair.Stage);
     }
 
-    private string Describe(PlacementGroup group) =>
-        IsHandled(group, ScrubVerdict.Repairable)
-            ? $"Placement group {group.Id} is damaged, and its repair was requested"
-            : $"Placement group {group.Id} is damaged, and no copy is known to be good";
+    private Repair RepairOf(PlacementGroup group) =>
+        _repairs.GetValueOrDefault(group.Id) ?? new(group.Id, RepairStage.Examining);
 
-    private bool IsHandled(PlacementGroup group, ScrubVerdict verdict) => _handled.ContainsKey((group.Id, verdict));
+    private bool IsDue(Repair repair) =>
+        HasPassed(
+            repair.JudgedAt,
+            repair.Stage is RepairStage.Requested or RepairStage.Ambiguous ? s_retryInterval : s_judgeInterval
+        );
 
-    private async Task<string?> AdvanceAsync(PlacementGroup group, CephMaps maps, CancellationToken cancellationToken)
+    private bool HasPassed(long? since, TimeSpan interval) =>
+        since is not { } timestamp || time.GetElapsedTime(timestamp) >= interval;
+
+    private async Task<Repair> AdvanceAsync(PlacementGroup group, CephMaps maps, CancellationToken cancellationToken)
     {
-        var verdict = await JudgeAsync(group, cancellationToken);
-        if (verdict == ScrubVerdict.Repairable)
-        {
-            var refusal = await gate(
-                maps.Osds.FirstOrDefault(osd => osd.Id == group.Acting[0])?.Host ?? "",
-                $"a scrub found bad copies in placement group {group.Id}, and the others agree",
-                isAutomatic: true,
-                token => ceph.RunAsync(new("pg repair") { ["pgid"] = group.Id }, token),
-                cancellationToken
-            );
-            if (refusal is not null)
-            {
-                return $"Waiting to repair placement group {group.Id}: {refusal}";
-            }
-        }
-        else if (verdict == ScrubVerdict.NeedsDeepScrub && !IsHandled(group, verdict))
-        {
-            await ceph.RunAsync(new("pg deep-scrub") { ["pgid"] = group.Id }, cancellationToken);
-        }
+        var repair = RepairOf(group) with { JudgedAt = time.GetTimestamp(), Refusal = null };
 
-        _handled.TryAdd((group.Id, verdict), time.GetTimestamp());
-        return null;
+        // Also if the next steps fail, so that they are not repeated in every round.
+        _repairs[group.Id] = repair with { Stage = RepairStage.Examining };
+        switch (await JudgeAsync(group, cancellationToken))
+        {
+            case ScrubVerdict.Repairable:
+                var refusal = await gate(
+                    maps.Osds.FirstOrDefault(osd => osd.Id == group.Acting[0])?.Host ?? "",
+                    $"a scrub found bad copies in placement group {group.Id}, and the others agree",
+                    isAutomatic: true,
+                    token => ceph.RunAsync(new("pg repair") { ["pgid"] = group.Id }, token),
+                    cancellationToken
+                );
+                return repair with
+                {
+                    Stage = refusal is null ? RepairStage.Requested : RepairStage.Waiting,
+                    Refusal = refusal,
+                };
+            case ScrubVerdict.NeedsDeepScrub when HasPassed(repair.ScrubbedAt, s_retryInterval):
+                await ceph.RunAsync(new("pg deep-scrub") { ["pgid"] = group.Id }, cancellationToken);
+                return repair with { Stage = RepairStage.Examining, ScrubbedAt = time.GetTimestamp() };
+            case ScrubVerdict.NeedsDeepScrub:
+                return repair with { Stage = RepairStage.Examining };
+            default:
+                return repair with { Stage = RepairStage.Ambiguous };
+        }
     }
 
     private async Task<ScrubVerdict> JudgeAsync(PlacementGroup group, CancellationToken cancellationToken)

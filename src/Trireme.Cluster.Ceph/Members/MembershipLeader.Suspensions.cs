@@ -15,12 +15,12 @@ internal sealed partial class MembershipLeader
     private async Task<(OsdEntry Osd, OsdFault Fault)?> JudgeOsdsAsync(
         Round round,
         CephMaps maps,
+        string[] failingChecks,
         Dictionary<string, Assignment> assignments,
         CancellationToken cancellationToken
     )
     {
-        var health = await ceph.QueryAsync(new("health"), cancellationToken);
-        var view = new OsdView(maps.Osds, round.Nodes, CephMaps.FailingChecks(health));
+        var view = new OsdView(maps.Osds, round.Nodes, failingChecks);
         foreach (var osd in maps.Osds)
         {
             if (osd.Suspension is { HasEnded: false } suspension && _policy.MustReadmit(osd, suspension, view))

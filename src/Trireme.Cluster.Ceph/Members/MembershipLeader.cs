@@ -109,7 +109,8 @@ internal sealed partial class MembershipLeader(
         var plan = MonitorPlanner.Plan(maps, round.Nodes, round.Settings.Removals, FailedMonitors(round, maps));
         await _keys.RevokeUnusedAsync(round.Nodes, cancellationToken);
         var assignments = await AssignAsync(round, cluster, maps, plan, cancellationToken);
-        var faulty = await JudgeOsdsAsync(round, maps, assignments, cancellationToken);
+        var checks = CephMaps.FailingChecks(await ceph.QueryAsync(new("health"), cancellationToken));
+        var faulty = await JudgeOsdsAsync(round, maps, checks, assignments, cancellationToken);
         await PublishAsync(round, assignments, cancellationToken);
         var waiting = await RemoveMonitorAsync(round, maps, plan, cancellationToken);
 
@@ -135,7 +136,7 @@ internal sealed partial class MembershipLeader(
         }
 
         // Also while a suspension waits: it may wait for a drain, which waits for the repair.
-        var unrepaired = await _repair.RoundAsync(maps, cancellationToken);
+        var unrepaired = (await _repair.RoundAsync(maps, checks, cancellationToken))?.Description;
         if (faulty is not null)
         {
             return waiting ?? unrepaired;

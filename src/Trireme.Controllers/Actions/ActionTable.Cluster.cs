@@ -206,6 +206,14 @@ public static partial class ActionTable
                 IsGated = true,
                 Journal = ["Storage"],
             },
+            new("Scrub damaged data again", "guides/replicated-storage.md#damaged-data")
+            {
+                Evidence = "A placement group is inconsistent, and Ceph has no checksums that show why",
+                Check = "Its findings decide on a repair",
+                WayBack = "Not needed: it only reads",
+                Deadline = "It is repeated after an hour",
+                StopsInPause = false,
+            },
             new("Repair damaged data in Ceph", "guides/replicated-storage.md#damaged-data")
             {
                 Evidence = "A deep scrub shows an error on each bad copy, and equal checksums on the others",
