@@ -50,7 +50,12 @@ internal sealed class FileDiff
             CompareWanted(key, field);
         }
 
-        var others = live.Values.Keys.Except(_wanted.Keys).Except(file.FromCluster).Where(file.Covers);
+        var replaced = Compared((live.Lost ?? []).Intersect(live.Values.Keys).Where(IsReplaced)).ToList();
+        Changes.AddRange(
+            replaced.Select(lost => new KeyChange(lost.Key, lost.Field, LiveValue(lost.Key), "") { WasRemoved = true })
+        );
+        var staying = live.Values.ExceptBy(replaced.Select(lost => lost.Key), value => value.Key).ToDictionary();
+        var others = staying.Keys.Except(_wanted.Keys).Except(file.FromCluster).Where(file.Covers);
         foreach (var (key, field) in Compared(others.Where(key => key != _signerKey || _owned.ContainsKey(key))))
         {
             CompareOmitted(key, field, keepRemoved);
@@ -58,7 +63,7 @@ internal sealed class FileDiff
 
         Problems.AddRange(
             SectionTable
-                .All.SelectMany(section => section.Refusals(section.PartOf(_wanted), section.PartOf(live.Values)))
+                .All.SelectMany(section => section.Refusals(section.PartOf(_wanted), section.PartOf(staying)))
                 .Select(refusal => new ApplyFinding(refusal.Host, refusal.Message))
         );
         Problems.AddRange(
@@ -186,6 +191,12 @@ internal sealed class FileDiff
             _ when !_file.ResetsRemovedKeys => $"only apiVersion {ClusterFile.CurrentApiVersion} resets removed keys",
             _ => null,
         };
+
+    private bool IsReplaced(string key) =>
+        !_wanted.ContainsKey(key)
+        && Changes.Exists(change =>
+            change.From.Length == 0 && change.Field.Has(key) && change.Host == FileKey.HostOf(key)
+        );
 
     private bool IsInherited(string key) => IsHostSetting(key) && _wanted.GetValueOrDefault(key) is "";
 

@@ -16,6 +16,9 @@ internal sealed record LiveState(Dictionary<string, string> Values, IReadOnlyLis
     /// <summary>What counts among the values, but does not work.</summary>
     public IReadOnlyList<ApplyFinding> Warnings { get; init; } = [];
 
+    /// <summary>The keys of disks that are gone. Null from an older server.</summary>
+    public IReadOnlyList<string>? Lost { get; init; }
+
     public static async Task<LiveState> ReadAsync(SectionContext context, CancellationToken stop)
     {
         // A stale answer could make a plan add a disk twice.
@@ -30,7 +33,8 @@ internal sealed record LiveState(Dictionary<string, string> Values, IReadOnlyLis
         }
 
         var warnings = new List<ApplyFinding>();
-        context = context with { Warn = (host, message) => warnings.Add(new(host, message)) };
+        var lost = new List<string>();
+        context = context with { Warn = (host, message) => warnings.Add(new(host, message)), MarkLost = lost.Add };
         foreach (var section in SectionTable.All)
         {
             foreach (var (key, value) in await section.ReadAsync(context, stop))
@@ -42,6 +46,7 @@ internal sealed record LiveState(Dictionary<string, string> Values, IReadOnlyLis
         return new(values, [.. revision.Values.Keys], await FileRecord.ReadAsync(context.Client, stop))
         {
             Warnings = warnings,
+            Lost = lost,
         };
     }
 

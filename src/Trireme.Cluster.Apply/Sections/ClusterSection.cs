@@ -19,6 +19,9 @@ public sealed record SectionContext(
 
     /// <summary>Takes a host and a problem that a section has found while it read its values.</summary>
     internal Action<string?, string> Warn { get; init; } = (_, _) => { };
+
+    /// <summary>Takes the key of an entry that holds nothing any more, so that another one may replace it.</summary>
+    internal Action<string> MarkLost { get; init; } = _ => { };
 }
 
 /// <summary>A top-level part of a cluster file. Plans, drift, export and rehearsal all follow from it.</summary>

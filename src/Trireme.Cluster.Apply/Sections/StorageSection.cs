@@ -5,7 +5,7 @@ using Trireme.Cluster.StorageSetup;
 
 namespace Trireme.Cluster.Sections;
 
-/// <summary>What <c>trireme storage enable</c> and <c>add</c> change. It never removes or overwrites a disk.</summary>
+/// <summary>What <c>trireme storage enable</c> and <c>add</c> change. It removes only lost disks, and overwrites none.</summary>
 internal sealed class StorageSection() : ClusterSection("storage", "Replicated storage", Enabled, AllowLowMemory, Disks)
 {
     // All requests go through one ConfigMap.
@@ -70,7 +70,15 @@ internal sealed class StorageSection() : ClusterSection("storage", "Replicated s
 
             foreach (var disk in known.Where(disk => disk.State == DiskState.Missing))
             {
-                context.Warn(name, $"the disk {disk.Path} is missing: run 'trireme storage remove', then apply again");
+                context.Warn(
+                    name,
+                    $"the disk {disk.Path} is missing: list a new disk in its place, or run 'trireme storage remove'"
+                );
+            }
+
+            foreach (var entry in LostAmong(known).Keys)
+            {
+                context.MarkLost(Disks.KeyOf(entry, name));
             }
 
             foreach (var (entry, disk) in DiskSpec.Entries(present.Select(SpecOf).Concat(requested)))
@@ -117,7 +125,8 @@ internal sealed class StorageSection() : ClusterSection("storage", "Replicated s
         }
 
         var live = await wait.ReadAsync(token => ReadAsync(context, token), stop);
-        var missing = DisksIn(values).Except(live.Keys).ToList();
+        var removed = DisksIn(values).Where(key => values[key].Length == 0).ToList();
+        var missing = DisksIn(values).Except(removed).Except(live.Keys).ToList();
         var options = new ParallelOptions { MaxDegreeOfParallelism = Parallelism, CancellationToken = stop };
         await Parallel.ForEachAsync(missing.GroupBy(key => FileKey.HostOf(key)!), options, async (host, token) =>
         {
@@ -131,6 +140,17 @@ internal sealed class StorageSection() : ClusterSection("storage", "Replicated s
                 );
             }
         });
+
+        foreach (var key in removed)
+        {
+            // A disk that has come back since the plan stays.
+            var host = FileKey.HostOf(key)!;
+            var disks = (await ReportOfAsync(context, host, stop))?.Disks ?? [];
+            if (LostAmong(disks).TryGetValue(Disks.EntryOf(key), out var lost))
+            {
+                await admin.RemoveAsync(host, $"osd.{lost.Osd}", force: false, stop);
+            }
+        }
 
         const int Needed = StoragePreflight.MinimumNodes;
         if (HostCount(live.Keys) < Needed && HostCount(live.Keys.Concat(missing)) >= Needed)
@@ -171,6 +191,16 @@ internal sealed class StorageSection() : ClusterSection("storage", "Replicated s
 
     private static async Task<NodeReport?> ReportOfAsync(SectionContext context, string host, CancellationToken stop) =>
         StorageRecords.ReportOf(await context.Client.GetAsync<Node>(null, host, stop));
+
+    /// <summary>The missing disks by their entries. Equal files are numbered, and the missing ones count last.</summary>
+    private static Dictionary<string, DiskReport> LostAmong(IEnumerable<DiskReport> disks) =>
+        disks
+            .Where(disk => disk.State is not (DiskState.Rejected or DiskState.Removed))
+            .OrderBy(disk => disk.State == DiskState.Missing)
+            .GroupBy(SpecOf)
+            .SelectMany(equal => DiskSpec.Entries(equal.Select(SpecOf)).Keys.Zip(equal))
+            .Where(entry => entry.Second.State == DiskState.Missing)
+            .ToDictionary();
 
     private static IEnumerable<string> DisksIn(IReadOnlyDictionary<string, string> values) =>
         values.Keys.Where(key => FileKey.HostOf(key) is not null);

@@ -290,6 +290,24 @@ public class SectionApplyTests
         Assert.Contains(expected, Assert.Single(plan.Problems).Message, StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData(
+        "{device: /dev/sdc}",
+        "add the disk /dev/sdc; remove the disk /dev/sdb, as it is no longer in the file"
+    )]
+    [InlineData("{device: /dev/sdb}, {device: /dev/sdc}", "add the disk /dev/sdc")]
+    [InlineData("", "")]
+    public async Task A_missing_disk_is_removed_only_for_one_that_takes_its_place(string disks, string steps)
+    {
+        await using var cluster = await StartAsync();
+        await cluster.ReportDisksAsync(Device("/dev/sdb") with { State = DiskState.Missing });
+
+        var plan = await cluster.PlanAsync(Read("", WithDisks(disks)));
+
+        Assert.Empty(plan.Problems);
+        Assert.Equal(steps, string.Join("; ", plan.Steps.Select(step => step.Description)));
+    }
+
     [Fact]
     public async Task Only_disks_that_are_neither_present_nor_requested_are_added()
     {
