@@ -46,14 +46,19 @@ internal sealed class BenchLab : IAsyncDisposable
     public static BenchLab Open(FileInfo binary, string name) => new(binary.FullName, name, isTemporary: false);
 
     /// <summary>Creates a lab, which is removed afterwards.</summary>
-    public static async Task<BenchLab> CreateAsync(FileInfo binary, int workers, CancellationToken cancellationToken)
+    public static async Task<BenchLab> CreateAsync(
+        FileInfo binary,
+        int workers,
+        CancellationToken cancellationToken,
+        params string[] flags
+    )
     {
         var name = $"bench-{Environment.ProcessId % 10000}";
         try
         {
             await RunAsync(
                 binary.FullName,
-                ["up", "--name", name, "--no-egress", "--workers", $"{workers}"],
+                ["up", "--name", name, "--no-egress", "--workers", $"{workers}", .. flags],
                 null,
                 cancellationToken
             );

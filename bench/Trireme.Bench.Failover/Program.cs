@@ -46,6 +46,29 @@ stability.SetAction(
         })
 );
 
+var deployments = new Option<int?>("--deployments") { Description = "How many; by default 60, or 20 with --volumes" };
+var volumes = new Option<bool>("--volumes") { Description = "Give each a replicated volume" };
+var fullNode = new Command("full-node", "Check the failover of a worker with many Deployments")
+{
+    deployments,
+    volumes,
+};
+fullNode.SetAction(
+    (parsed, cancellationToken) =>
+        ExitCodeAsync(async () =>
+        {
+            var hasVolumes = parsed.GetValue(volumes);
+            await using var lab = await BenchLab.CreateAsync(
+                parsed.GetRequiredValue(binary),
+                workers: 1,
+                cancellationToken,
+                hasVolumes ? ["--storage"] : []
+            );
+            var count = Math.Max(1, parsed.GetValue(deployments) ?? (hasVolumes ? 20 : 60));
+            return await new FullNodeRun(lab, count, hasVolumes).RunAsync(cancellationToken);
+        })
+);
+
 var root = new RootCommand("Measure application failover on three servers and three workers in three zones")
 {
     binary,
@@ -54,6 +77,7 @@ var root = new RootCommand("Measure application failover on three servers and th
     faults,
     targets,
     stability,
+    fullNode,
 };
 root.SetAction(
     (parsed, cancellationToken) =>

@@ -14,6 +14,11 @@ internal sealed record Workload(string Name, int NodePort)
 
     public string? PreferredNode { get; init; }
 
+    public string? PriorityClass { get; init; }
+
+    /// <summary>Whether it mounts a replicated volume of its own.</summary>
+    public bool HasVolume { get; init; }
+
     public string Image { get; init; } = TriremeImages.TriremeReference;
 
     public string Selector => $"app={Name}";
@@ -45,13 +50,21 @@ internal sealed record Workload(string Name, int NodePort)
         return FailoverChecks.IsSpread(nodes, Replicas);
     }
 
-    private string Manifest()
+    public string Manifest()
     {
         var affinity = PreferredNode is null
             ? ""
             : "nodeAffinity: {preferredDuringSchedulingIgnoredDuringExecution: [{weight: 100, preference: "
                 + $"{{matchFields: [{{key: metadata.name, operator: In, values: [{PreferredNode}]}}]}}}}]}}";
+        var claim = $$"""
+            apiVersion: v1
+            kind: PersistentVolumeClaim
+            metadata: { name: {{Name}} }
+            spec: { storageClassName: replicated, accessModes: [ReadWriteOnce], resources: { requests: { storage: 32Mi } } }
+            """;
         return $$"""
+            {{(HasVolume ? claim : "")}}
+            ---
             apiVersion: apps/v1
             kind: {{(IsFenced ? "StatefulSet" : "Deployment")}}
             metadata: { name: {{Name}} }
@@ -64,10 +77,13 @@ internal sealed record Workload(string Name, int NodePort)
                   annotations: { {{(IsFenced ? $"{FailoverAnnotations.Failover}: {FailoverAnnotations.Fence}" : "")}} }
                 spec:
                   affinity: { {{affinity}} }
+                  priorityClassName: "{{PriorityClass}}"
+                  volumes: [{{(HasVolume ? $"{{ name: data, persistentVolumeClaim: {{ claimName: {Name} }} }}" : "")}}]
                   containers:
                   - name: web
                     image: {{Image}}
                     args: [demo]
+                    volumeMounts: [{{(HasVolume ? "{ name: data, mountPath: /data }" : "")}}]
                     readinessProbe: { tcpSocket: { port: 8080 }, periodSeconds: 1 }
             ---
             apiVersion: v1

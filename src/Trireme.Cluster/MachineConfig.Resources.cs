@@ -140,7 +140,7 @@ public sealed partial record MachineConfig
             new(
                 "kernelTunables",
                 Scope.Machine,
-                "Whether to set the kernel's panic, overcommit and inotify sysctls; true by default",
+                "Whether to set the kernel's panic, overcommit, inotify and neighbour sysctls; true by default",
                 c => c.SetsKernelTunables ? null : "false",
                 (c, v) => c with { SetsKernelTunables = IsTrue(v) }
             )

@@ -3,10 +3,13 @@ namespace Trireme.Kubelet;
 /// <summary>Places for a few pieces of work at the same time, so that no tenant's crowd, and nothing that hangs, keeps a node from starting pods.</summary>
 /// <remarks>
 /// Work that has had its place for a turn gives it to the next and goes on beside it: large images take as long as they take, and what never ends
-/// costs no place. Of those that wait the namespace comes first that has the least under way, then who has waited longest. Thread-safe.
+/// costs no place. Of those that wait the highest priority comes first, then the namespace that has the least under way, then who has waited longest.
+/// Priority stops counting after six turns, so that important pods cannot keep others waiting for ever. Thread-safe.
 /// </remarks>
 internal sealed class FairPlaces(int places, TimeSpan turn, TimeProvider time)
 {
+    private const int TurnsUntilOverdue = 6;
+
     private readonly TimeSpan _turn = turn;
 
     // Guards all that follows.
@@ -18,9 +21,9 @@ internal sealed class FairPlaces(int places, TimeSpan turn, TimeProvider time)
 
     /// <summary>Waits for a place.</summary>
     /// <returns>To be disposed when the work has ended.</returns>
-    public async Task<IDisposable> TakeAsync(string @namespace, CancellationToken cancellationToken)
+    public async Task<IDisposable> TakeAsync(string @namespace, int priority, CancellationToken cancellationToken)
     {
-        var waiter = new Waiter(@namespace, new TaskCompletionSource<IDisposable>(TaskCreationOptions.RunContinuationsAsynchronously));
+        var waiter = new Waiter(@namespace, priority, _time.GetTimestamp(), new TaskCompletionSource<IDisposable>(TaskCreationOptions.RunContinuationsAsynchronously));
         lock (_lock)
         {
             _waiting.Add(waiter);
@@ -43,7 +46,7 @@ internal sealed class FairPlaces(int places, TimeSpan turn, TimeProvider time)
 
     private void FillLocked()
     {
-        while (_free > 0 && _waiting.MinBy(w => _underWay.GetValueOrDefault(w.Namespace)) is { } next)
+        while (_free > 0 && _waiting.MinBy(w => (-RankOf(w), _underWay.GetValueOrDefault(w.Namespace))) is { } next)
         {
             _waiting.Remove(next);
             _free--;
@@ -52,7 +55,9 @@ internal sealed class FairPlaces(int places, TimeSpan turn, TimeProvider time)
         }
     }
 
-    private sealed record Waiter(string Namespace, TaskCompletionSource<IDisposable> Place);
+    private long RankOf(Waiter waiter) => _time.GetElapsedTime(waiter.Since) >= TurnsUntilOverdue * _turn ? int.MaxValue : waiter.Priority;
+
+    private sealed record Waiter(string Namespace, int Priority, long Since, TaskCompletionSource<IDisposable> Place);
 
     private sealed class Place : IDisposable
     {

@@ -42,7 +42,7 @@ public sealed class FairPlacesTests
         var slow = await Take("a");
         using var stop = new CancellationTokenSource();
         using var other = await Take("a");
-        var cancelled = _places.TakeAsync("b", stop.Token);
+        var cancelled = _places.TakeAsync("b", 0, stop.Token);
         await stop.CancelAsync();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => cancelled);
 
@@ -55,5 +55,26 @@ public sealed class FairPlacesTests
         slow.Dispose();
     }
 
-    private Task<IDisposable> Take(string @namespace) => _places.TakeAsync(@namespace, TestContext.Current.CancellationToken);
+    [Fact]
+    public async Task A_higher_priority_comes_first_until_others_are_overdue()
+    {
+        var first = await Take("busy");
+        using var second = await Take("busy");
+        var (ordinary, important) = (Take("other"), Take("busy", priority: 1000));
+
+        first.Dispose();
+        Assert.Same(important, await Task.WhenAny(ordinary, important));
+
+        var crowd = Enumerable.Range(0, 40).Select(_ => Take("busy", priority: 1000)).ToList();
+        for (var turn = 0; turn < 6; turn++)
+        {
+            Assert.False(ordinary.IsCompleted);
+            _time.Advance(TimeSpan.FromMinutes(1));
+        }
+
+        await TestKit.Eventually.HoldsAsync(() => ordinary.IsCompleted, "it is overdue");
+        Assert.False(crowd[^1].IsCompleted);
+    }
+
+    private Task<IDisposable> Take(string @namespace, int priority = 0) => _places.TakeAsync(@namespace, priority, TestContext.Current.CancellationToken);
 }

@@ -13,6 +13,7 @@ cluster-file       45 lab ceph-osd mmdebstrap ssh openssl rpmbuild | A cluster w
 disaster           60 lab curl helm python3 minio ceph-osd mmdebstrap ssh openssl rpmbuild | Databases survive a deletion, a bad change and a lost site
 dns-compare        10 binary coredns dig kubectl | Cluster DNS and CoreDNS give the same answers
 failover           90 lab dotnet | Applications recover from each fault of each kind of machine
+failover-full      45 lab dotnet ceph-osd | A node with 60 Deployments, or with 20 volumes, fails over in time and by priority
 failover-stability 90 lab dotnet | CPU load, packet loss, restarts and an upgrade cause no failover
 false-alarms       75 lab curl python3 ceph-osd | Rollouts and reboots send no notification, and saturation moves no pod
 fault-matrix      240 lab ceph-osd | Each hung, slow, failing or flapping part of a node is recovered or reported
@@ -64,6 +65,7 @@ run_cluster-file() { "$system/cluster-file-test" "$binary" "$lab"; }
 run_disaster() { "$system/disaster-test" "$binary" "$lab"; }
 run_dns-compare() { "$system/dns-compare" "$binary"; }
 run_failover() { bench/failover --runs 1 --binary "$binary"; }
+run_failover-full() { bench/failover full-node --binary "$binary"; bench/failover full-node --volumes --binary "$binary"; }
 run_failover-stability() { bench/failover stability --binary "$binary"; }
 run_fencing-seeds() { "$system/fencing-seeds" "$binary" "$lab"; }
 run_firewall() { "$system/firewall-test" "$binary"; }

@@ -16,9 +16,14 @@ internal static class KernelTunables
         ("vm/overcommit_memory", "1"),
     ];
 
-    // With cgroup v2, containerd's shims take one inotify instance for each container and sandbox. Root has 128.
     private static readonly (string File, long Value)[] s_minimums =
     [
+        // All network namespaces share one neighbour table of 1,024 entries, and pods on a bridge learn each other.
+        ("net/ipv4/neigh/default/gc_thresh2", 8192),
+        ("net/ipv4/neigh/default/gc_thresh3", 16384),
+        ("net/ipv6/neigh/default/gc_thresh2", 8192),
+        ("net/ipv6/neigh/default/gc_thresh3", 16384),
+        // With cgroup v2, containerd's shims take one inotify instance for each container and sandbox. Root has 128.
         ("fs/inotify/max_user_instances", 8192),
         ("fs/inotify/max_user_watches", 524288),
     ];

@@ -10,7 +10,7 @@ public static partial class ActionTable
                 Evidence = "Peer reports and missed heartbeats",
                 Check = "Its controller awaits a ready replacement",
                 WayBack = "Rebalancing, after the node returns",
-                Deadline = NoWait,
+                Deadline = "On a full node it waits 3 s for pods of a higher priority",
                 StopsInPause = true,
                 Switch = FailoverSwitch.FastFailover,
                 OptOut = "A toleration, `Recreate` or `maxSurge: 0`",

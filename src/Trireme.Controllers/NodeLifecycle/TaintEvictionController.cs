@@ -79,6 +79,11 @@ internal sealed class TaintEvictionController : Controller
             return new ReconcileResult(left).Or(isHeld || mayMove ? s_lookAgain : null);
         }
 
+        if (failure is not null && WaitForImportantPods(node, pod) is { Ticks: > 0 } headStart)
+        {
+            return ReconcileResult.After(headStart);
+        }
+
         _events.Event(pod, "Normal", "TaintManagerEviction", $"Marking for deletion Pod {key}");
         await NoteDisruptionAsync(pod, cancellationToken);
         await Client.DeleteAsync<Pod>(key.Namespace, key.Name, new DeleteRequest(PreconditionUid: pod.Metadata.Uid), cancellationToken);
@@ -97,6 +102,9 @@ internal sealed class TaintEvictionController : Controller
 
         return ReconcileResult.Done;
     }
+
+    private TimeSpan WaitForImportantPods(Node node, Pod pod) => HeadStart.Remaining(
+        pod, _pods.Indexer.ByIndex(NodeLifecycleController.ByNode, node.Metadata.Name!), Time.GetElapsedTime(FirstSeen(node.Metadata.Name!, WellKnownTaints.Unreachable)));
 
     /// <summary>The failure for which the pod is replaced before its toleration ends, or null.</summary>
     private async Task<NodeFailure?> FastFailoverCauseAsync(Node node, Pod pod, CancellationToken cancellationToken)
@@ -194,7 +202,8 @@ internal sealed class TaintEvictionController : Controller
 
     private void EnqueuePods(Node node)
     {
-        foreach (var pod in _pods.Indexer.ByIndex(NodeLifecycleController.ByNode, node.Metadata.Name!))
+        // Replacements are created in this order, and the scheduler can only rank those that exist.
+        foreach (var pod in _pods.Indexer.ByIndex(NodeLifecycleController.ByNode, node.Metadata.Name!).OrderByDescending(p => p.Spec?.Priority ?? 0))
         {
             Enqueue(pod);
         }

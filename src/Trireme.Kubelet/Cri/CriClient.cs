@@ -93,7 +93,9 @@ internal sealed class CriClient : ICri, IDisposable
 
     public async Task<string> RunPodSandboxAsync(PodSandboxConfig config, string runtimeHandler, CancellationToken cancellationToken)
     {
-        using var place = await _sandboxes.TakeAsync(config.Metadata.Namespace, cancellationToken);
+        // The health check's test pod is no pod of the node. It goes first, so that a queue does not look like a slow runtime.
+        var priority = Starts.FindPod(config.Metadata.Uid) is { } pod ? pod.Spec?.Priority ?? 0 : int.MaxValue;
+        using var place = await _sandboxes.TakeAsync(config.Metadata.Namespace, priority, cancellationToken);
         var request = new RunPodSandboxRequest { Config = config, RuntimeHandler = runtimeHandler };
         return (await Starts.TrackSandboxAsync(config, CallAsync(o => _runtime.RunPodSandboxAsync(request, o), s_action * 2, cancellationToken))).PodSandboxId;
     }

@@ -153,7 +153,7 @@ internal sealed class ImageManager(
 
         // First, so that a slow provider neither occupies a pull slot nor looks like a silent registry.
         var provided = Providers is null ? [] : await Providers.LoginsAsync(pod, reference, cancellationToken);
-        using var place = await _places.TakeAsync(pod.Namespace(), cancellationToken);
+        using var place = await _places.TakeAsync(pod.Namespace(), pod.Spec?.Priority ?? 0, cancellationToken);
         try
         {
             var began = time.GetTimestamp();

@@ -95,14 +95,17 @@ public sealed class MachineProtectionTests : IDisposable
     }
 
     [Fact]
-    public void Inotify_limits_are_raised_and_never_lowered()
+    public void Inotify_and_neighbour_limits_are_raised_and_never_lowered()
     {
         Directory.CreateDirectory(_folder["fs/inotify"]);
+        Directory.CreateDirectory(_folder["net/ipv4/neigh/default"]);
+        File.WriteAllText(_folder["net/ipv4/neigh/default/gc_thresh3"], "1024\n");
         File.WriteAllText(_folder["fs/inotify/max_user_instances"], "128\n");
         File.WriteAllText(_folder["fs/inotify/max_user_watches"], "1048576\n");
 
         KernelTunables.Ensure(_folder.Path);
 
+        Assert.Equal(16384, KernelFile.Number(_folder["net/ipv4/neigh/default/gc_thresh3"]));
         Assert.Equal(8192, KernelFile.Number(_folder["fs/inotify/max_user_instances"]));
         Assert.Equal(1048576, KernelFile.Number(_folder["fs/inotify/max_user_watches"]));
     }
