@@ -41,7 +41,13 @@ internal static class NodeHost
         builder.Services.AddSingleton<IMemoryPoolFactory<byte>>(new LargeBlocks());
         await using var app = builder.Build();
         var paths = PathsOf(root);
-        var volumes = new VolumeEndpoints(new(new(paths.LocalVolumes, _ => 0), paths, TimeProvider.System));
+        var volumes = new VolumeEndpoints(
+            new(
+                new(paths.LocalVolumes, new(new() { NodeName = "bench", EvictionThresholds = [] })),
+                paths,
+                TimeProvider.System
+            )
+        );
         app.Run(http =>
             http.Request.Path.Value!.Split('/') switch
             {

@@ -38,6 +38,9 @@ public static class NodeProblems
     /// <summary>From the supervisor: a component hangs or keeps exiting.</summary>
     public const string Component = "ComponentProblem";
 
+    /// <summary>From the kubelet: the data disk will soon be full. It is only reported, and none of <see cref="Types"/>.</summary>
+    public const string DiskFilling = "DiskFilling";
+
     /// <summary>A reason of any type: the work succeeds, but late. It never moves pods.</summary>
     public const string Slow = "Slow";
 

@@ -19,6 +19,7 @@ using Trireme.Kubelet.Checkpoints;
 using Trireme.Kubelet.Containers;
 using Trireme.Kubelet.Cri;
 using Trireme.Kubelet.Devices;
+using Trireme.Kubelet.Disk;
 using Trireme.Kubelet.Draining;
 using Trireme.Kubelet.Eviction;
 using Trireme.Kubelet.Fencing;
@@ -143,8 +144,9 @@ public static class KubeletHost
         var metrics = new MetricsRegistry();
         var pulled = new PulledImages(store, secrets);
         bool IsOn(FailoverSwitch setting) => setting.IsOn(namespaces?.Get(null, FailoverSwitches.NamespaceName)?.Metadata);
+        var diskBudget = new DiskBudget(options) { Logger = log };
         using var mirror = ImageMirror.Create(
-            options, () => node.HostIPs[0], ownRuntime, client, pulled, events, metrics, time, log);
+            options, diskBudget, () => node.HostIPs[0], ownRuntime, client, pulled, events, metrics, time, log);
         var images = new ImageManager(cri, objects, pulled, events, time, options.MaxParallelImagePulls, mirror, options.RegistryCredentialsFile)
         {
             MayUsePeers = () => IsOn(FailoverSwitch.PeerImages),
@@ -181,7 +183,7 @@ public static class KubeletHost
             Health = volumeHealth,
             Local = new LocalVolumeMounts(paths, events),
         };
-        var directories = new LocalVolumeDirectories(paths.LocalVolumes, total => options.Reserved(EvictionSignal.NodeFsAvailable, total));
+        var directories = new LocalVolumeDirectories(paths.LocalVolumes, diskBudget);
         var localVolumes = new LocalVolumeProvisioner(
             options.NodeName, directories, persistent, client, informers, events, time, loggers.CreateLogger<LocalVolumeProvisioner>(),
             path => DiskUsage.AllocatedIn(path, time.GetUtcNow()).Bytes);
@@ -243,6 +245,14 @@ public static class KubeletHost
         {
             TrimCopies = () => mirror?.Trim(),
         };
+        diskBudget.Register(DiskUse.UnusedImages, imageCollector);
+        diskBudget.Register(DiskUse.Trash, localVolumes.Trash);
+        diskBudget.Register(DiskUse.RotatedLogs, new RotatedLogs(paths.PodLogs, log));
+        if (mirror is not null)
+        {
+            diskBudget.Register(DiskUse.ImageCopies, mirror);
+        }
+
         var logManager = new ContainerLogManager(
             cri, logLinks, options.ContainerLogMaxSize, options.ContainerLogMaxFiles, time, loggers.CreateLogger<ContainerLogManager>());
         var signals = new NodeSignals(machine, cri);
@@ -256,7 +266,10 @@ public static class KubeletHost
             Running,
             (pod, grace, reason) => workers.Kill(pod, grace, reason, removed: false),
             pods.HasEnded,
-            new DiskReclaimer(containerCollector, imageCollector, pods.HasEnded),
+            new DiskReclaimer(containerCollector, imageCollector, pods.HasEnded)
+            {
+                MakeRoomAsync = stop => diskBudget.MakeRoomAsync(DiskUse.Workloads, paths.Root, 0, stop),
+            },
             events,
             time,
             loggers.CreateLogger<EvictionManager>());
@@ -302,9 +315,8 @@ public static class KubeletHost
         {
             IsSaturated = () => starvation.IsStarved() | RuntimeHealth.IsUnderPressure(),
         };
-        var nodeHealth = new NodeHealth(
-            disk, runtimeHealth, volumeHealth, statuses, cgroups,
-            new NodeProblemReporter(options.NodeName, client, time, log), time, log)
+        var reporter = new NodeProblemReporter(options.NodeName, client, time, log);
+        var nodeHealth = new NodeHealth(disk, runtimeHealth, volumeHealth, statuses, cgroups, reporter, time, log)
         {
             IsRuntimeSilent = () => monitor.IsSilent || pleg.Unhealthy is not null,
             DiskChanged = nodeStatus.Wake,
@@ -350,6 +362,8 @@ public static class KubeletHost
         await using var quiescer = new Quiescer(pods.Find, cgroups.PodCgroup, cri, freezer, new HookRunner(cri, store, events), time);
         var usage = new UsageReader(options.NodeName, cri, cgroups, machine, time);
         var volumeMetrics = new VolumeMetrics(metrics, persistent, paths, time) { OfDrivers = () => csi.Upkeep.Usage, DirectoryOf = volumes.Local.DirectoryOf };
+        var filling = new LocalVolumeFilling(persistent, paths, events, time);
+        volumeMetrics.Counted = () => filling.Check(Running(), claim => volumeMetrics.LastCount(claim)?.Figures);
         var endpoints = new KubeletEndpoints(
             pods, statuses, cri, new ContainerLogReader(new LogDirectory(paths.PodLogs), time),
             usage, machine, metrics, probeMetrics, () => pleg.Unhealthy, time,
@@ -381,7 +395,11 @@ public static class KubeletHost
             objects.FollowTokenKeyAsync,
             localVolumes.RunAsync,
             quiescer.RecoverAsync,
-            new LocalVolumeExpansion(volumes.Local, paths, client, events, time, log).RunAsync,
+            new LocalVolumeExpansion(volumes.Local, paths, client, events, time, log)
+            {
+                Directories = new(directories, persistent, localVolumes.CapacityOf, time),
+            }.RunAsync,
+            new DiskForecast(directories, problem => reporter.Set(Api.NodeProblems.DiskFilling, problem), time).RunAsync,
             plugins.RunAsync,
             stop => devices.RunAsync(() => pods.Pods.Where(pod => !pods.HasEnded(pod.Uid())), stop),
             csi.RunAsync,

@@ -11,6 +11,7 @@ arm64              90 amd64 dotnet aarch64-linux-gnu-gcc qemu-aarch64 kubectl | 
 backups            40 lab curl minio | Backups meet damage, a missing mount, a short interval, an outage of S3 and a rollback
 cluster-file       45 lab ceph-osd mmdebstrap ssh openssl rpmbuild | A cluster with storage is rebuilt from its export
 disaster           60 lab curl helm python3 minio ceph-osd mmdebstrap ssh openssl rpmbuild | Databases survive a deletion, a bad change and a lost site
+disk-budget        20 lab curl docker-registry | A node that is full of old images still copies images, and provides and expands volumes
 dns-compare        10 binary coredns dig kubectl | Cluster DNS and CoreDNS give the same answers
 failover           90 lab dotnet | Applications recover from each fault of each kind of machine
 failover-full      45 lab dotnet ceph-osd | A node with 60 Deployments, or with 20 volumes, fails over in time and by priority
@@ -63,6 +64,7 @@ run_arm64() { "$system/arm64-test"; }
 run_backups() { "$system/backups-test" "$binary" "$lab"; }
 run_cluster-file() { "$system/cluster-file-test" "$binary" "$lab"; }
 run_disaster() { "$system/disaster-test" "$binary" "$lab"; }
+run_disk-budget() { "$system/disk-budget" "$binary" "$lab"; }
 run_dns-compare() { "$system/dns-compare" "$binary"; }
 run_failover() { bench/failover --runs 1 --binary "$binary"; }
 run_failover-full() { bench/failover full-node --binary "$binary"; bench/failover full-node --volumes --binary "$binary"; }

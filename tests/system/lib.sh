@@ -165,3 +165,37 @@ save_lab_logs() {
     mkdir -p "$1" && cp -rT "$directory/logs" "$1/$machine"
   done || true
 }
+
+lab_host_address() { lab ls -o json | jq -r '.machines[0].address | sub("[0-9]+$"; "254")'; }
+
+# receive_notifications FILE: appends their texts to it, and sets $receiver to a process that outlives the machines.
+receive_notifications() {
+  python3 -u -c '
+import http.server, json, socketserver, sys
+class Hook(http.server.BaseHTTPRequestHandler):
+    def do_POST(self):
+        print(json.loads(self.rfile.read(int(self.headers["Content-Length"])))["text"])
+        self.send_response(204)
+        self.end_headers()
+server = socketserver.ThreadingTCPServer((sys.argv[1], 0), Hook)
+print("http://%s:%d/" % server.server_address)
+server.serve_forever()' "$(lab_host_address)" >> "$1" 2> /dev/null &
+  receiver=$!
+  await prints '^http' cat "$1"
+  head -1 "$1" | config set --from-file notifyWebhook=-
+  : > "$1"
+}
+
+# push_image REGISTRY-URL NAME DIRECTORY: uploads the directory as NAME:1, through files in the current one.
+push_image() {
+  local file location
+  tar cf layer -C "$3" . || return
+  jq -n --arg layer "sha256:$(sha256sum layer | cut -c1-64)" '{architecture: "amd64", os: "linux", rootfs: {type: "layers", diff_ids: [$layer]}}' > config
+  for file in config layer; do
+    location=$(curl -fsS --noproxy '*' -X POST -o /dev/null -w '%header{location}' "$1/v2/$2/blobs/uploads/") &&
+      curl -fsS --noproxy '*' -T $file "$location&digest=sha256:$(sha256sum $file | cut -c1-64)" || return
+    jq -n --arg digest "sha256:$(sha256sum $file | cut -c1-64)" --argjson size "$(stat -c %s $file)" '{digest: $digest, size: $size}' > $file.json
+  done
+  jq -s '{schemaVersion: 2, config: (.[0] + {mediaType: "application/vnd.oci.image.config.v1+json"}), layers: [.[1] + {mediaType: "application/vnd.oci.image.layer.v1.tar"}]}' \
+    config.json layer.json | curl -fsS --noproxy '*' -X PUT -H 'Content-Type: application/vnd.oci.image.manifest.v1+json' --data-binary @- "$1/v2/$2/manifests/1"
+}

@@ -54,6 +54,9 @@ public sealed record StorageUsage(long UsedBytes, long AvailableBytes, int Perce
     /// <summary>From here on, deleted volumes are erased at once, because writes will soon block.</summary>
     public const int CriticalPercent = 80;
 
+    /// <summary>Whether its current growth will block writes within a week.</summary>
+    public bool FillsSoon { get; init; }
+
     public bool Full => Percent >= LimitPercent;
 }
 

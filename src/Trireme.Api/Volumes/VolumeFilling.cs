@@ -13,6 +13,10 @@ public static class VolumeFilling
     public static string Describe(string claim, string resource) =>
         $"Claim {claim} has used at least {WarningPercent}% of its {resource}";
 
+    /// <summary>The event's message while the claim still has room.</summary>
+    public static string DescribeGrowth(string claim) =>
+        $"Claim {claim} runs out of space within a week at its current growth";
+
     /// <summary>The claim that a message names.</summary>
     public static string? ClaimOf(string? message) => message?.Split(' ') is ["Claim", var claim, ..] ? claim : null;
 }

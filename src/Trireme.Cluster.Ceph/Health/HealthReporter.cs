@@ -24,6 +24,7 @@ public sealed class HealthReporter(
     private static readonly TimeSpan s_publishInterval = StorageReport.MaxAge / 4;
 
     private readonly VolumeScan _scan = new(client, ceph);
+    private readonly FillTrend _trend = new(time);
     private readonly ChangeGate _changes = new(s_publishInterval, time);
     private readonly ObjectWatch<ConfigMap> _settings = new(
         StorageRecords.Namespace,
@@ -93,6 +94,12 @@ public sealed class HealthReporter(
             report = await ObserveAsync(report, isReleased, cancellationToken);
         }
 
+        if (isReadable && report.Usage is { } space)
+        {
+            var fillsSoon = _trend.Observe(space.UsedBytes, space.AvailableBytes);
+            report = report with { Usage = space with { FillsSoon = fillsSoon } };
+        }
+
         report = report with { Orphans = _scan.Orphans, Warnings = [.. WarningsOf(report, isReleased)] };
         var map = stored
             ?? new ConfigMap
@@ -141,6 +148,7 @@ public sealed class HealthReporter(
             { Full: true } => "a disk is full: add disks, or run 'trireme storage unblock' and free space",
             { Percent: >= StorageUsage.WarningPercent } => $"a disk is {usage.Percent}% full, and writes block at "
                 + $"{usage.LimitPercent}%: add disks, or delete claims or snapshots",
+            { FillsSoon: true } => "at its current growth, writes block within a week: add disks, or delete data",
             _ => null,
         };
 

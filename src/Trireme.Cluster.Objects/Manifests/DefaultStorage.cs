@@ -34,6 +34,7 @@ internal static class DefaultStorage
         Metadata = new ObjectMeta { Name = Name, Annotations = new() { [VolumeClaims.IsDefaultClass] = isDefault ? "true" : "false" } },
         Provisioner = LocalVolumes.Provisioner,
         VolumeBindingMode = VolumeBindingMode.WaitForFirstConsumer,
+        AllowVolumeExpansion = true,
         ReclaimPolicy = PersistentVolumeReclaimPolicy.Delete,
     };
 }

@@ -363,6 +363,14 @@ public static partial class ActionTable
                 StopsInPause = false,
                 OptOut = "`snapshotInterval: 0`",
             },
+            new("Delete unused images, image copies and rotated logs", "guides/resources.md#the-disk-budget")
+            {
+                Evidence = "Something more important needs their disk space; logs go only if that prevents an eviction",
+                Check = "The disk is measured after each deletion",
+                WayBack = "Images are pulled and copied again; none for logs",
+                Deadline = NoWait,
+                StopsInPause = false,
+            },
             new("Keep and erase the trash", "decisions/trash.md")
             {
                 Evidence = "Something was deleted; later, its time has passed or space is short",

@@ -91,7 +91,8 @@ internal sealed class NodeDiagnosis
             .Where(IsMild)
             .Concat(
                 from condition in node.Status?.Conditions ?? []
-                where condition is { Status: "True", Type: "DiskPressure" or "MemoryPressure" or "PIDPressure" }
+                where condition.Status == "True"
+                where condition.Type is "DiskPressure" or "MemoryPressure" or "PIDPressure" or NodeProblems.DiskFilling
                 select new NodeProblem(condition.Type!, condition.Reason ?? "", condition.Message ?? "")
             );
 

@@ -85,10 +85,11 @@ internal sealed class StorageDiagnosis
 
     private IEnumerable<Symptom> SymptomsOf(StorageReport report)
     {
-        if (report.Usage is { Percent: >= StorageUsage.WarningPercent } usage)
+        if (report.Usage is ({ Percent: >= StorageUsage.WarningPercent } or { FillsSoon: true }) and var usage)
         {
             var space =
-                $"a disk of replicated storage is {usage.Percent}% full, and writes block at {usage.LimitPercent}%";
+                $"a disk of replicated storage is {usage.Percent}% full, and writes block at {usage.LimitPercent}%"
+                + (usage.FillsSoon ? ", within a week at its current growth" : "");
             yield return new(Subject.Part("Storage space"), new("StorageFilling", space), OutageKind.StorageFilling);
         }
 

@@ -92,7 +92,9 @@ internal sealed class PersistentVolumeController : Controller
                 return;
             }
 
-            await BindAsync(chosen, claim, cancellationToken);
+            await (LocalVolumeSizes.Adjust(chosen, claim) is { } resized
+                ? Client.UpdateAsync(resized, cancellationToken)
+                : BindAsync(chosen, claim, cancellationToken));
             return;
         }
 

@@ -7,11 +7,11 @@ namespace Trireme.Kubelet.Backups;
 /// <remarks>Its files are unlinked, so they never outlive the kubelet.</remarks>
 internal sealed class Spool(string directory, Func<long> spareBytes) : IDisposable
 {
+    /// <summary>Other backups may be filling the same disk, so the spare space is measured again after this much.</summary>
+    public const long Allowance = 8 << 20;
+
     private const long SmallestClone = 4 << 20;
     private const int MaxClones = 2000;
-
-    // Other backups may be filling the same disk, so the spare space is measured again after this much.
-    private const long Allowance = 8 << 20;
 
     private readonly List<(SafeFileHandle File, long Offset, long Length)> _parts = [];
     private readonly List<SafeFileHandle> _files = [];

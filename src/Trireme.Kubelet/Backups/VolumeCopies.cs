@@ -2,6 +2,7 @@ using System.Runtime.CompilerServices;
 using Trireme.Api;
 using Trireme.Component.Files;
 using Trireme.Component.Mounts;
+using Trireme.Kubelet.Disk;
 using Trireme.Kubelet.Volumes;
 using Trireme.Primitives;
 using Trireme.Primitives.Processes;
@@ -11,6 +12,8 @@ namespace Trireme.Kubelet.Backups;
 /// <summary>Finds, exports and fills the directories of volumes on this node.</summary>
 internal sealed class VolumeCopies(LocalVolumeDirectories directories, KubeletPaths paths, TimeProvider time)
 {
+    private const int BlocksPerCleanup = 32;
+
     private static readonly TimeSpan s_maxDuration = TimeSpan.FromDays(14);
 
     private readonly Dictionary<bool, SemaphoreSlim> _turns = new() { [false] = new(1), [true] = new(1) };
@@ -41,7 +44,11 @@ internal sealed class VolumeCopies(LocalVolumeDirectories directories, KubeletPa
     public void Export(string path, IReadOnlySet<UInt128> known, bool skipsBusyFiles, TreeOutput output) =>
         new TreeExport(output, known, time) { SkipsBusyFiles = skipsBusyFiles }.Run(path);
 
-    public Spool CreateSpool() => new(paths.LocalVolumes, directories.SpareBytes);
+    // A spool is filled on a thread of its own.
+    public Spool CreateSpool(CancellationToken cancellationToken) =>
+        new(paths.LocalVolumes, () =>
+            directories.MakeRoomAsync(DiskUse.Backups, Spool.Allowance, cancellationToken).GetAwaiter().GetResult()
+        );
 
     /// <summary>Creates a local volume from an archive. It appears only when it is complete and on the disk.</summary>
     /// <param name="volume">Its name. Null for a drill, which removes the files again.</param>
@@ -51,12 +58,13 @@ internal sealed class VolumeCopies(LocalVolumeDirectories directories, KubeletPa
     {
         // With fixed names, the next one removes what a killed kubelet has left.
         var staging = volume is null ? ".drill" : ".restoring";
+        var blocks = 0;
         await _turns[volume is null].WaitAsync(cancellationToken);
         try
         {
             await BlockingCall.RunAsync(() => directories.TryRemove(staging));
             var path = directories.Create(staging);
-            await ExtractAsync(path, archive, () => HasRoom(0, isDrill: volume is null), cancellationToken);
+            await ExtractAsync(path, archive, MakeRoomAsync, cancellationToken);
             if (volume is not null)
             {
                 await BlockingCall.RunAsync(() => FileData.FlushFileSystem(path));
@@ -71,6 +79,17 @@ internal sealed class VolumeCopies(LocalVolumeDirectories directories, KubeletPa
             );
             _turns[volume is null].Release();
         }
+
+        async Task<bool> MakeRoomAsync(int bytes)
+        {
+            // Images and copies go well before a restore comes near evictions.
+            if (blocks++ % BlocksPerCleanup == 0)
+            {
+                await directories.MakeRoomAsync(DiskUse.Trash, 0, cancellationToken);
+            }
+
+            return await directories.MakeRoomAsync(UseOf(isDrill: volume is null), bytes, cancellationToken) >= bytes;
+        }
     }
 
     /// <summary>Fills a new, mounted volume.</summary>
@@ -81,18 +100,19 @@ internal sealed class VolumeCopies(LocalVolumeDirectories directories, KubeletPa
             throw new VolumeException("the volume is not empty");
         }
 
-        await ExtractAsync(path, archive, () => true, cancellationToken);
+        await ExtractAsync(path, archive, _ => Task.FromResult(true), cancellationToken);
         await BlockingCall.RunAsync(() => FileData.FlushFileSystem(path));
     }
 
-    /// <summary>A restore may use the disk until pods would be evicted. A drill keeps a distance from that.</summary>
-    public bool HasRoom(long bytes, bool isDrill) =>
-        (isDrill ? directories.SpareBytes() : directories.AvailableBytes()) > bytes;
+    public async Task<bool> HasRoomAsync(long bytes, bool isDrill, CancellationToken cancellationToken) =>
+        await directories.ConfirmRoomAsync(UseOf(isDrill), bytes + 1, cancellationToken) > bytes;
+
+    private static DiskUse UseOf(bool isDrill) => isDrill ? DiskUse.Backups : DiskUse.Workloads;
 
     private static async Task ExtractAsync(
         string path,
         Stream archive,
-        Func<bool> hasRoom,
+        Func<int, Task<bool>> makeRoom,
         CancellationToken cancellationToken
     )
     {
@@ -116,7 +136,7 @@ internal sealed class VolumeCopies(LocalVolumeDirectories directories, KubeletPa
             var (block, check) = (new byte[1 << 20], new TarCheck());
             while (await archive.ReadAtLeastAsync(block, block.Length, false, stop) is > 0 and var count)
             {
-                if (!hasRoom())
+                if (!await makeRoom(count))
                 {
                     throw new VolumeException("the node's disk has no room for the volume");
                 }

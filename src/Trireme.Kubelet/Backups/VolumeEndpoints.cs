@@ -37,7 +37,7 @@ internal sealed class VolumeEndpoints(VolumeCopies volumes)
             return;
         }
 
-        using var spool = volumes.CreateSpool();
+        using var spool = volumes.CreateSpool(stop);
         await BlockingCall.RunAsync(() => spool.Fill(output => volumes.Export(path, known, false, output), stop));
         await http.Response.Body.FlushAsync(stop);
         await BlockingCall.RunAsync(() => spool.CopyTo(response));
@@ -59,10 +59,19 @@ internal sealed class VolumeEndpoints(VolumeCopies volumes)
 
     public Task DrillAsync(HttpContext http) => CreateAsync(http, null);
 
-    private Task CreateAsync(HttpContext http, string? name) =>
-        volumes.HasRoom(http.Number("bytes"), isDrill: name is null)
-            ? ReceiveAsync(http, archive => volumes.CreateAsync(name, archive, http.RequestAborted))
-            : http.FailAsync(StatusCodes.Status507InsufficientStorage, "the node's disk has no room for the volume");
+    private async Task CreateAsync(HttpContext http, string? name)
+    {
+        if (!await volumes.HasRoomAsync(http.Number("bytes"), isDrill: name is null, http.RequestAborted))
+        {
+            await http.FailAsync(
+                StatusCodes.Status507InsufficientStorage,
+                "the node's disk has no room for the volume"
+            );
+            return;
+        }
+
+        await ReceiveAsync(http, archive => volumes.CreateAsync(name, archive, http.RequestAborted));
+    }
 
     private static async Task ReceiveAsync(HttpContext http, Func<Stream, Task> extract)
     {

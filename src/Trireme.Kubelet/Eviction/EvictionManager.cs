@@ -57,6 +57,7 @@ internal sealed class EvictionManager(
     private readonly PressureTracker _pressure = new(options.EvictionThresholds, options.EvictionPressureTransitionPeriod, time);
     private readonly StorageLimits _limits = new(time);
     private readonly ConcurrentDictionary<EvictionSignal, long> _urgentAt = new();
+    private Task _makingRoom = Task.CompletedTask;
 
     /// <summary>Called when the node's conditions may have changed.</summary>
     public Action Changed { get; set; } = () => { };
@@ -209,7 +210,14 @@ internal sealed class EvictionManager(
     {
         if (!signals.ImagesApart || threshold.Signal is EvictionSignal.ImageFsAvailable or EvictionSignal.ImageFsInodesFree)
         {
-            await reclaimer.ReclaimAsync(cancellationToken);
+            await reclaimer.ReclaimAsync(async () => !PressureTracker.IsPassed(threshold, await signals.ReadAsync(cancellationToken), withReclaim: true), cancellationToken);
+        }
+
+        if (threshold.Signal == EvictionSignal.NodeFsAvailable)
+        {
+            // Erasing the trash needs the API and can take minutes, while memory may run short too. It goes on beside the next rounds.
+            _makingRoom = _makingRoom.IsCompleted ? reclaimer.MakeRoomAsync(cancellationToken) : _makingRoom;
+            await _makingRoom.WaitAsync(s_period, time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
         for (var i = 0; i < ReclaimChecks; i++)

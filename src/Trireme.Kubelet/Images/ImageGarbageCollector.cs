@@ -1,12 +1,13 @@
 using Microsoft.Extensions.Logging;
 using Trireme.Component.Lifetime;
 using Trireme.Kubelet.Cri;
+using Trireme.Kubelet.Disk;
 using Trireme.Kubelet.Os;
 
 namespace Trireme.Kubelet.Images;
 
-/// <summary>Removes unused images, the longest unused first, when the disk they lie on gets full.</summary>
-internal sealed class ImageGarbageCollector(ICri cri, double highThreshold, double lowThreshold, TimeProvider time, ILogger<ImageGarbageCollector> logger)
+/// <summary>Removes unused images, the longest unused first, when the disk they lie on gets full or the <see cref="DiskBudget"/> needs their space.</summary>
+internal sealed class ImageGarbageCollector(ICri cri, double highThreshold, double lowThreshold, TimeProvider time, ILogger<ImageGarbageCollector> logger) : IReclaimable
 {
     /// <summary>
     /// No registry has what is named so: once removed it would be gone. Among them is the image of every sandbox, which no container ever shows as its own.
@@ -22,7 +23,9 @@ internal sealed class ImageGarbageCollector(ICri cri, double highThreshold, doub
     private readonly Lock _lock = new();
     private readonly Dictionary<string, Usage> _usage = new(StringComparer.Ordinal);
 
-    /// <summary>Frees the space of copies for other nodes, before an image or a pod has to go.</summary>
+    private volatile bool _hasYoungImages;
+
+    /// <summary>Frees the space of copies for other nodes, before an imported image has to go.</summary>
     public Action? TrimCopies { get; init; }
 
     public Task RunAsync(CancellationToken cancellationToken) => Loops.EveryAsync(s_period, time, stop => CollectAsync(highThreshold, stop), cancellationToken);
@@ -30,7 +33,6 @@ internal sealed class ImageGarbageCollector(ICri cri, double highThreshold, doub
     /// <summary>Removes images while more than <paramref name="threshold"/> of the disk is used, down to the low threshold.</summary>
     public async Task CollectAsync(double threshold, CancellationToken cancellationToken)
     {
-        TrimCopies?.Invoke();
         try
         {
             var unused = await UnusedAsync(cancellationToken);
@@ -42,7 +44,13 @@ internal sealed class ImageGarbageCollector(ICri cri, double highThreshold, doub
 
             foreach (var image in unused)
             {
-                if (UsedShare(place) <= lowThreshold)
+                // An imported image may have no registry, so it stays until the high threshold demands it.
+                if (!IsPulled(image))
+                {
+                    TrimCopies?.Invoke();
+                }
+
+                if (UsedShare(place) <= (IsPulled(image) ? lowThreshold : threshold))
                 {
                     return;
                 }
@@ -56,14 +64,19 @@ internal sealed class ImageGarbageCollector(ICri cri, double highThreshold, doub
         }
     }
 
-    /// <summary>Removes all images that nobody uses, however much room there is by now: pods would have to go instead.</summary>
-    public async Task RemoveUnusedAsync(CancellationToken cancellationToken)
+    /// <summary>Removes all images that nobody uses, because pods would have to go instead. Imported ones go only until the shortage has ended.</summary>
+    public async Task RemoveUnusedAsync(Func<Task<bool>> isRelieved, CancellationToken cancellationToken)
     {
         TrimCopies?.Invoke();
         try
         {
             foreach (var image in await UnusedAsync(cancellationToken))
             {
+                if (!IsPulled(image) && await isRelieved())
+                {
+                    return;
+                }
+
                 await RemoveAsync(image, cancellationToken);
             }
         }
@@ -72,6 +85,32 @@ internal sealed class ImageGarbageCollector(ICri cri, double highThreshold, doub
             logger.LogWarning("Image garbage collection failed: {Error}", e.Message);
         }
     }
+
+    public async Task<ReclaimableSpace> MeasureAsync(CancellationToken cancellationToken)
+    {
+        if (await cri.ImageFsInfoAsync(cancellationToken) is not [{ FsId.Mountpoint: { } place } store, ..])
+        {
+            return default;
+        }
+
+        // An image's size is that of its download, and counts shared layers again. So it only tells its share of the unpacked store.
+        var unused = (await UnusedAsync(cancellationToken)).Where(IsPulled).Sum(image => (double)image.Size);
+        var all = (await cri.ListImagesAsync(cancellationToken)).Sum(image => (double)image.Size);
+        var bytes = store.UsedBytes is { Value: > 0 and var used } && all > 0 ? used * Math.Min(1, unused / all) : unused;
+        return new(place, (long)bytes) { IsIncomplete = _hasYoungImages };
+    }
+
+    public async Task FreeAsync(Func<bool> isEnough, CancellationToken cancellationToken)
+    {
+        // Listed again for each, because a pod may have begun to use the next one.
+        HashSet<string> tried = [];
+        while (!isEnough() && (await UnusedAsync(cancellationToken)).Find(image => IsPulled(image) && tried.Add(image.Id)) is { } next)
+        {
+            await RemoveAsync(next, cancellationToken);
+        }
+    }
+
+    private static bool IsPulled(Cri.V1.Image image) => image.RepoDigests.Count > 0;
 
     private Task RemoveAsync(Cri.V1.Image image, CancellationToken cancellationToken)
     {
@@ -84,7 +123,7 @@ internal sealed class ImageGarbageCollector(ICri cri, double highThreshold, doub
     private static bool IsKept(Cri.V1.Image image) =>
         image.Pinned || image.RepoTags.Concat(image.RepoDigests).Any(n => n.StartsWith(ImportedPrefix, StringComparison.Ordinal));
 
-    /// <summary>What may be removed, the longest unused first.</summary>
+    /// <summary>What may be removed: pulled images before imported ones, and the longest unused first.</summary>
     private async Task<List<Cri.V1.Image>> UnusedAsync(CancellationToken cancellationToken)
     {
         var images = await cri.ListImagesAsync(cancellationToken);
@@ -95,6 +134,7 @@ internal sealed class ImageGarbageCollector(ICri cri, double highThreshold, doub
         var unused = new List<(DateTimeOffset LastUsed, Cri.V1.Image Image)>();
         lock (_lock)
         {
+            var hasYoung = false;
             foreach (var image in images)
             {
                 var known = _usage.GetValueOrDefault(image.Id, new Usage(now, now));
@@ -106,17 +146,22 @@ internal sealed class ImageGarbageCollector(ICri cri, double highThreshold, doub
                 {
                     unused.Add((known.LastUsed, image));
                 }
+                else
+                {
+                    hasYoung = true;
+                }
 
                 _usage[image.Id] = known;
             }
 
+            _hasYoungImages = hasYoung;
             foreach (var gone in _usage.Keys.Except(images.Select(i => i.Id)).ToList())
             {
                 _usage.Remove(gone);
             }
         }
 
-        return [.. unused.OrderBy(u => u.LastUsed).Select(u => u.Image)];
+        return [.. unused.OrderByDescending(u => IsPulled(u.Image)).ThenBy(u => u.LastUsed).Select(u => u.Image)];
     }
 
     private readonly record struct Usage(DateTimeOffset FirstSeen, DateTimeOffset LastUsed);

@@ -32,6 +32,9 @@ internal sealed class VolumeMetrics(MetricsRegistry metrics, IPersistentVolumes 
     /// <summary>Where a volume's files are; null while its device is not mounted.</summary>
     public Func<HostVolume, string?> DirectoryOf { get; init; } = volume => volume.Path;
 
+    /// <summary>Called when <see cref="LastCount"/> has new figures.</summary>
+    public Action Counted { get; set; } = () => { };
+
     /// <summary>Counts now and then, until cancelled: no scrape waits for a million files.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
     {
@@ -39,6 +42,7 @@ internal sealed class VolumeMetrics(MetricsRegistry metrics, IPersistentVolumes 
         {
             await Polling.NextAsync(s_interval, time, cancellationToken);
             Count();
+            Counted();
         }
     }
 

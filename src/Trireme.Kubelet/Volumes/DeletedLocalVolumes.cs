@@ -6,6 +6,8 @@ using Trireme.Api.Volumes;
 using Trireme.Client;
 using Trireme.Client.Trash;
 using Trireme.Component.Checkpoints;
+using Trireme.Component.Resources;
+using Trireme.Kubelet.Disk;
 using Trireme.Primitives;
 
 namespace Trireme.Kubelet.Volumes;
@@ -16,17 +18,15 @@ internal sealed class DeletedLocalVolumes(
     LocalVolumeDirectories directories,
     IApiClient client,
     ILogger logger
-) : IDeletedVolumes
+) : IDeletedVolumes, IReclaimable
 {
+    private readonly Lock _lock = new();
+    private Task _sweep = Task.CompletedTask;
+
     /// <summary>Measures a directory.</summary>
     public Func<string, long> SizeOf { get; init; } = _ => 0;
 
-    /// <summary>The space that erasing them would free.</summary>
-    public long Bytes =>
-        Notes()
-            .Sum(note =>
-                long.TryParse(File.ReadAllText(note.FullName), CultureInfo.InvariantCulture, out var n) ? n : 0
-            );
+    private long Bytes => Notes().Sum(RecordedSize);
 
     private string Folder => directories.PathOf(".deleted");
 
@@ -38,7 +38,7 @@ internal sealed class DeletedLocalVolumes(
         {
             notes.Save(name, Encoding.ASCII.GetBytes(size));
         }
-        catch (IOException) when (directories.SpareBytes() <= 0 && directories.TryRemove(name))
+        catch (IOException) when (directories.SpareBytes(DiskUse.Trash) <= 0 && directories.TryRemove(name))
         {
             // Deleting a claim must free a disk that has no room even for the note.
             notes.Save(name, "0"u8);
@@ -60,8 +60,23 @@ internal sealed class DeletedLocalVolumes(
         return volumes.Items.Find(volume => volume.Spec?.Local?.Path == directories.PathOf(name));
     }
 
-    public Task<bool> CanStayAsync(string name, CancellationToken cancellationToken) =>
-        Task.FromResult(directories.SpareBytes() > 0 && Directory.Exists(directories.PathOf(name)));
+    public async Task<bool> CanStayAsync(string name, CancellationToken cancellationToken) =>
+        Directory.Exists(directories.PathOf(name)) && await directories.CanKeepTrashAsync(cancellationToken);
+
+    public Task<ReclaimableSpace> MeasureAsync(CancellationToken cancellationToken) =>
+        Task.FromResult(new ReclaimableSpace(Folder, Bytes));
+
+    // Only the trash knows whether a volume is being undeleted. Its reserve is larger than the caller's.
+    public Task FreeAsync(Func<bool> isEnough, CancellationToken cancellationToken) => SweepAsync(cancellationToken);
+
+    /// <summary>One at a time: a second sweep would erase the next volume for space that the first is freeing.</summary>
+    public Task SweepAsync(CancellationToken cancellationToken)
+    {
+        lock (_lock)
+        {
+            return _sweep = _sweep.IsCompleted ? new VolumeTrash(client, this).SweepAsync(cancellationToken) : _sweep;
+        }
+    }
 
     public Task KeepAsync(string name, CancellationToken cancellationToken)
     {
@@ -81,6 +96,9 @@ internal sealed class DeletedLocalVolumes(
         File.Delete(Path.Combine(Folder, name));
         logger.LogInformation("Erased the data of the deleted volume {Volume}", name);
     }
+
+    private static long RecordedSize(FileInfo note) =>
+        long.TryParse(KernelFile.Text(note.FullName), CultureInfo.InvariantCulture, out var bytes) ? bytes : 0;
 
     private FileInfo[] Notes() =>
         Directory.Exists(Folder)

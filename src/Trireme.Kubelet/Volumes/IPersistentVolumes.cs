@@ -94,6 +94,15 @@ internal sealed class PersistentVolumes(IApiClient client, CheckpointStore store
     public IEnumerable<HostVolume> Found(string? podUid = null) =>
         _found.Where(f => (podUid is null || f.Key.Uid == podUid) && f.Value is { OfDriver: null, Nfs: null, IsBlock: false }).Select(f => f.Value);
 
+    /// <summary>Records the size of a volume that has been expanded since its pods started.</summary>
+    public void Resize(string volume, long bytes)
+    {
+        foreach (var (key, known) in _found.Where(f => f.Value.VolumeName == volume))
+        {
+            _found.TryUpdate(key, known with { CapacityBytes = bytes }, known);
+        }
+    }
+
     public void Release(string podUid)
     {
         foreach (var key in _found.Keys.Where(k => k.Uid == podUid))

@@ -1,30 +1,32 @@
+using Trireme.Kubelet.Disk;
 using Trireme.Kubelet.Os;
 
 namespace Trireme.Kubelet.Volumes;
 
 /// <summary>The directories of the volumes that lie on this node's disk.</summary>
 /// <param name="parent">Holds them all; only root gets in, as their own modes keep nobody out.</param>
-/// <param name="reserve">How many bytes of a disk, by its size, volumes leave free: below that pods are evicted.</param>
-/// <param name="space">Bytes of the file system at a path, all and free; null asks the kernel.</param>
-internal sealed class LocalVolumeDirectories(string parent, Func<long, long> reserve, Func<string, (long Total, long Free)>? space = null)
+/// <param name="budget">Shares their disk.</param>
+internal sealed class LocalVolumeDirectories(string parent, DiskBudget budget)
 {
+    public long TotalBytes => budget.SpaceOf(EnsureParent()).Total;
+
     public string PathOf(string volume) => Path.Combine(parent, volume);
 
-    /// <summary>What new volumes may take.</summary>
-    public long AvailableBytes()
-    {
-        EnsureParent();
-        var (total, free) = (space ?? Linux.DiskSpace)(parent);
-        return Math.Max(0, free - reserve(total));
-    }
+    /// <inheritdoc cref="DiskBudget.SpareBytes"/>
+    public long SpareBytes(DiskUse use) => budget.SpareBytes(use, EnsureParent());
 
-    /// <summary>What the trash and backups may take. It keeps a distance from evictions, and can be negative.</summary>
-    public long SpareBytes()
-    {
-        EnsureParent();
-        var (total, free) = (space ?? Linux.DiskSpace)(parent);
-        return free - reserve(total) - Math.Min(total / 20, 4L << 30);
-    }
+    /// <summary>An estimate of what volumes could still take, with the space of all that is less important.</summary>
+    public Task<long> ObtainableBytesAsync(CancellationToken cancellationToken) => budget.ObtainableBytesAsync(DiskUse.Workloads, EnsureParent(), cancellationToken);
+
+    /// <summary>What a use could take. If that is less than the size, the size does not fit.</summary>
+    public async Task<long> ConfirmRoomAsync(DiskUse use, long bytes, CancellationToken cancellationToken) =>
+        Math.Max(0, await budget.ConfirmRoomAsync(use, EnsureParent(), bytes, cancellationToken));
+
+    public Task<bool> CanKeepTrashAsync(CancellationToken cancellationToken) => budget.CanKeepTrashAsync(EnsureParent(), cancellationToken);
+
+    /// <summary>Frees space as <see cref="DiskBudget.MakeRoomAsync"/> does, and returns what the use may take now.</summary>
+    public Task<long> MakeRoomAsync(DiskUse use, long bytes, CancellationToken cancellationToken) =>
+        budget.MakeRoomAsync(use, EnsureParent(), bytes, cancellationToken);
 
     /// <summary>Makes the directory of a volume, or finds it as an earlier try left it.</summary>
     public string Create(string volume)
@@ -40,10 +42,11 @@ internal sealed class LocalVolumeDirectories(string parent, Func<long, long> res
     /// <exception cref="IOException">The directory cannot be read.</exception>
     public bool TryRemove(string volume) => Removal.TryRemove(PathOf(volume));
 
-    private void EnsureParent()
+    private string EnsureParent()
     {
         const UnixFileMode mode = UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute;
         Directory.CreateDirectory(parent, mode);
         File.SetUnixFileMode(parent, mode);
+        return parent;
     }
 }

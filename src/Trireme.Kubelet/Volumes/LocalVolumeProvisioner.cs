@@ -7,7 +7,7 @@ using Trireme.Api.Volumes;
 using Trireme.Client;
 using Trireme.Client.Events;
 using Trireme.Client.Informers;
-using Trireme.Client.Trash;
+using Trireme.Kubelet.Disk;
 using Trireme.Primitives;
 
 namespace Trireme.Kubelet.Volumes;
@@ -61,6 +61,11 @@ internal sealed class LocalVolumeProvisioner
         _volumes.AddEventHandler(new ResourceEventHandler<PersistentVolume>(OnVolume, (_, now) => OnVolume(now), SweepIfDeleted));
     }
 
+    public IReclaimable Trash => _deleted;
+
+    /// <summary>The capacity of one of this node's volumes; null for any other.</summary>
+    public Api.Quantity? CapacityOf(string volume) => _volumes.Indexer.Get(null, volume)?.Spec?.Capacity?.GetValueOrDefault("storage");
+
     /// <summary>Works until cancelled.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
     {
@@ -112,10 +117,10 @@ internal sealed class LocalVolumeProvisioner
         }
 
         _queue.AddAfter(s_sweep, s_spaceInterval);
-        if (_isSweepDue || _time.GetElapsedTime(_sweptAt) >= s_sweepInterval || _directories.SpareBytes() <= 0)
+        if (_isSweepDue || _time.GetElapsedTime(_sweptAt) >= s_sweepInterval || _directories.SpareBytes(DiskUse.Trash) <= 0)
         {
             (_isSweepDue, _sweptAt) = (false, _time.GetTimestamp());
-            await new VolumeTrash(_client, _deleted).SweepAsync(cancellationToken);
+            await _deleted.SweepAsync(cancellationToken);
         }
     }
 
@@ -160,7 +165,7 @@ internal sealed class LocalVolumeProvisioner
 
         var className = claim.Spec?.StorageClassName ?? "";
         var storageClass = className.Length == 0 ? null : await _client.FindAsync<StorageClass>(null, className, cancellationToken);
-        if (Obstacle(claim, storageClass) is { } obstacle)
+        if ((Obstacle(claim, storageClass) ?? await LackOfRoomAsync(claim, cancellationToken)) is { } obstacle)
         {
             _events.Event(claim, "Warning", "ProvisioningFailed", $"failed to provision volume with StorageClass \"{className}\": node {_node}: {obstacle}");
             await GiveBackAsync(claim, cancellationToken);
@@ -182,18 +187,22 @@ internal sealed class LocalVolumeProvisioner
     }
 
     /// <summary>Why this node cannot make the volume; null when it can.</summary>
-    private string? Obstacle(PersistentVolumeClaim claim, StorageClass? storageClass)
+    private static string? Obstacle(PersistentVolumeClaim claim, StorageClass? storageClass)
     {
-        var free = _directories.AvailableBytes() + _deleted.Bytes;
-        var size = claim.Spec?.Resources?.Requests?.GetValueOrDefault("storage") ?? default;
         return storageClass?.Provisioner != LocalVolumes.Provisioner ? "the StorageClass does not exist or uses another provisioner"
             : claim.Spec?.VolumeMode == PersistentVolumeMode.Block ? "only volumeMode Filesystem is supported"
             : claim.Spec?.Selector is not null ? "claim Selector is not supported"
             : claim.Spec is { DataSource: not null } or { DataSourceRef: not null } ? "data sources are not supported: clones and snapshots require a CSI driver"
             : claim.Spec?.AccessModes?.Exists(m => m is not (PersistentVolumeAccessMode.ReadWriteOnce or PersistentVolumeAccessMode.ReadWriteOncePod)) == true
                 ? "a local volume can only be ReadWriteOnce or ReadWriteOncePod"
-            : size.LongValue > free ? $"requested {size}, but only {free >> 20}Mi of disk space is free"
             : null;
+    }
+
+    private async Task<string?> LackOfRoomAsync(PersistentVolumeClaim claim, CancellationToken cancellationToken)
+    {
+        var size = claim.Spec?.Resources?.Requests?.GetValueOrDefault("storage") ?? default;
+        var free = await _directories.ConfirmRoomAsync(DiskUse.Workloads, size.LongValue, cancellationToken);
+        return size.LongValue > free ? $"requested {size}, but only {free >> 20}Mi of disk space is free" : null;
     }
 
     /// <summary>The scheduler sees it and chooses another node.</summary>

@@ -107,6 +107,16 @@ public sealed class OutageControllerTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task A_disk_that_will_fill_degrades_its_node()
+    {
+        Seed(Objects.Node("n2"), node =>
+            node.Status!.Conditions!.Add(new() { Type = NodeProblems.DiskFilling, Status = "True" })
+        );
+
+        await ExpectAsync("NodeDegraded DiskFilling");
+    }
+
+    [Fact]
     public async Task Damaged_data_and_a_failed_disk_have_an_alert_each()
     {
         SeedStorage(down: "n1", percent: 10, StorageReport.DamageProblem);

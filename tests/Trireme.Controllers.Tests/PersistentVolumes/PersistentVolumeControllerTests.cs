@@ -28,6 +28,27 @@ public sealed class PersistentVolumeControllerTests
     }
 
     [Fact]
+    public async Task A_provisioned_local_volume_follows_its_claims_request_and_the_claim_waits_for_the_node()
+    {
+        await using var harness = await StartAsync();
+        var volume = Volume("v");
+        volume.Metadata.Annotations = new() { [Api.Volumes.LocalVolumes.ProvisionedBy] = Api.Volumes.LocalVolumes.Provisioner, [Api.Volumes.VolumeClaims.SelectedNode] = "n1" };
+        harness.Api.Seed(volume);
+        harness.Api.Seed(Claim("c"));
+        await harness.UntilAsync(() => Claim(harness)?.Status?.Phase == "Bound");
+
+        foreach (var size in new[] { "9Gi", "2Gi" })
+        {
+            var claim = Claim(harness)!;
+            claim.Spec!.Resources!.Requests!["storage"] = size;
+            harness.Api.Seed(claim);
+            await harness.UntilAsync(() => Volume(harness, "v").Spec!.Capacity!["storage"].ToString() == size);
+        }
+
+        Assert.Equal("1Gi", Claim(harness)!.Status!.Capacity!["storage"].ToString());
+    }
+
+    [Fact]
     public async Task A_claim_waits_until_a_volume_comes_and_two_claims_never_share_one()
     {
         await using var harness = await StartAsync();

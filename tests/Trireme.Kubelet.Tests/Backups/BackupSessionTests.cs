@@ -308,7 +308,11 @@ public sealed class BackupSessionTests : IEventRecorder, IAsyncLifetime
             Response = { Body = pipe.Writer.AsStream() },
             RequestAborted = connection?.Token ?? Token,
         };
-        var copies = new VolumeCopies(new(_directory["volumes"], _ => 0), new(_directory.Path, ""), _time);
+        var copies = new VolumeCopies(
+            new(_directory["volumes"], new(new() { NodeName = "a", EvictionThresholds = [] })),
+            new(_directory.Path, ""),
+            _time
+        );
         _ = new BackupEndpoints(new(copies), _quiescer)
             .HandleAsync(http, [request])
             .ContinueWith(ended => pipe.Writer.Complete(ended.Exception), TaskScheduler.Default);

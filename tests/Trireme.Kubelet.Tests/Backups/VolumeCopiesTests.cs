@@ -15,7 +15,7 @@ public sealed class VolumeCopiesTests : IDisposable
         Directory.CreateDirectory(_directory["local-volumes/other"]);
         File.WriteAllText(_directory["local-volumes/other/file"], "kept");
         _copies = new(
-            new(_directory["local-volumes"], _ => 0, _ => (0, 1L << 40)),
+            new(_directory["local-volumes"], new(new() { NodeName = "a" }) { SpaceOf = _ => (0, 1L << 40) }),
             new(_directory.Path, ""),
             TimeProvider.System
         );

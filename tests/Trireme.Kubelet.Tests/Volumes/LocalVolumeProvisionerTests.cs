@@ -304,7 +304,7 @@ public sealed class LocalVolumeProvisionerTests : IAsyncDisposable, IEventRecord
         _stop.Dispose();
         _stop = new CancellationTokenSource();
         var informers = new InformerFactory(_api, NullLoggerFactory.Instance, TimeProvider.System);
-        var directories = new LocalVolumeDirectories(Root, total => total / 10, _ => (0, _free));
+        var directories = new LocalVolumeDirectories(Root, new(new() { NodeName = Node }) { SpaceOf = _ => (0, _free) });
         var provisioner = new LocalVolumeProvisioner(Node, directories, _mounted, _api, informers, this, TimeProvider.System, NullLogger<LocalVolumeProvisioner>.Instance);
         _running = Task.WhenAll(informers.RunAsync(_stop.Token), provisioner.RunAsync(_stop.Token));
     }

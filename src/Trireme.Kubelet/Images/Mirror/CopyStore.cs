@@ -46,6 +46,9 @@ internal sealed class CopyStore
         DeleteUnusedBlobs();
     }
 
+    /// <summary>Frees so many bytes by deleting what is less important than copies.</summary>
+    public Func<long, CancellationToken, Task> MakeRoomAsync { get; init; } = (_, _) => Task.CompletedTask;
+
     public long Bytes => Snapshot().SelectMany(h => h.Copy.Blobs).Distinct().Sum(b => b.Size);
 
     /// <summary>The matching records whose copies are complete.</summary>
@@ -64,6 +67,8 @@ internal sealed class CopyStore
         var download = new Download(copy);
         try
         {
+            var needed = copy.Blobs.Where(blob => _blobs.Find(blob.Digest) is null).Sum(blob => blob.Size);
+            await MakeRoomAsync(Math.Max(1, needed + ReservedBytes()), cancellationToken);
             foreach (var blob in Reserve(record, download))
             {
                 // Pods may have taken the space since it was reserved.
@@ -91,6 +96,16 @@ internal sealed class CopyStore
         }
     }
 
+    /// <summary>Like <see cref="Trim"/>, but unused images go before a copy does.</summary>
+    public async Task TrimAsync(CancellationToken cancellationToken)
+    {
+        if (Snapshot().Length > 0)
+        {
+            await MakeRoomAsync(0, cancellationToken);
+            Trim();
+        }
+    }
+
     /// <summary>Deletes expired copies, and more while the disk is short of space.</summary>
     public void Trim()
     {
@@ -107,13 +122,21 @@ internal sealed class CopyStore
             _downloads.Add(download);
             var missing = download.Copy.Blobs.Where(b => !_blobs.Keeps(b) && !_blobs.TryLink(b)).ToList();
             download.Bytes = missing.Sum(b => b.Size);
-            var reserved = _downloads.Sum(d => d.Bytes);
+            var reserved = ReservedBytes();
             var unusedBefore = _time.GetUtcNow() - (2 * ImageRecord.RenewalPeriod);
             RemoveOldestFirst(r => r.Renewed < unusedBefore && _spareBytes() < reserved);
             var excess = _held.Values.Count(h => h.Record.Node == record.Node) - MaxCopiesPerNode;
             RemoveOldestFirst(r => r.Node == record.Node && excess-- > 0);
             RequireSpace(reserved);
             return missing;
+        }
+    }
+
+    private long ReservedBytes()
+    {
+        lock (_lock)
+        {
+            return _downloads.Sum(d => d.Bytes);
         }
     }
 

@@ -8,17 +8,18 @@ using Trireme.Component.Checkpoints;
 using Trireme.Component.Lifetime;
 using Trireme.Component.Metrics;
 using Trireme.Kubelet.Cri;
-using Trireme.Kubelet.Os;
+using Trireme.Kubelet.Disk;
 using Trireme.Primitives;
 
 namespace Trireme.Kubelet.Images.Mirror;
 
 /// <summary>Wires and runs the parts by which nodes share images. See docs/concepts/image-mirror.md.</summary>
-internal sealed class ImageMirror : IDisposable
+internal sealed class ImageMirror : IDisposable, IReclaimable
 {
     private const string Folder = "image-mirror";
 
     private readonly ImageMirrorOptions _options;
+    private readonly string _directory;
     private readonly PeerClient _peers;
     private readonly CopyStore _copies;
     private readonly Replicator _replicator;
@@ -28,6 +29,7 @@ internal sealed class ImageMirror : IDisposable
 
     private ImageMirror(
         KubeletOptions kubelet,
+        DiskBudget budget,
         Func<string> address,
         CriClient cri,
         IApiClient client,
@@ -58,7 +60,11 @@ internal sealed class ImageMirror : IDisposable
         );
         var cluster = new ClusterView(client, node, 2 * _options.PeerTimeout, time);
         Records = new OwnRecords(node, files, time);
-        _copies = new CopyStore(files, blobs, () => SpareBytes(kubelet, Linux.DiskSpace(kubelet.RootDirectory)), time);
+        _directory = kubelet.RootDirectory;
+        _copies = new CopyStore(files, blobs, () => budget.SpareBytes(DiskUse.ImageCopies, _directory), time)
+        {
+            MakeRoomAsync = (needed, stop) => budget.MakeRoomAsync(DiskUse.ImageCopies, _directory, needed, stop),
+        };
         _peers = new PeerClient(trust, _options.PeerTimeout, time);
         _replicator = new Replicator(trust, blobs, cluster, _peers, Report, _options.CheckPeriod, time);
         Endpoints = new MirrorEndpoints(node, trust, blobs, _copies, Records, cluster, _peers);
@@ -103,6 +109,7 @@ internal sealed class ImageMirror : IDisposable
     /// <summary>Null if the mirror is off, which deletes its copies, or cannot start. Pods run either way.</summary>
     public static ImageMirror? Create(
         KubeletOptions kubelet,
+        DiskBudget budget,
         Func<string> address,
         CriClient? cri,
         IApiClient client,
@@ -117,7 +124,7 @@ internal sealed class ImageMirror : IDisposable
         {
             if (kubelet.ImageMirror is not null && cri is not null)
             {
-                return new ImageMirror(kubelet, address, cri, client, pulled, events, metrics, time, log);
+                return new ImageMirror(kubelet, budget, address, cri, client, pulled, events, metrics, time, log);
             }
 
             new CheckpointStore(kubelet.RootDirectory).Delete(Folder);
@@ -128,19 +135,6 @@ internal sealed class ImageMirror : IDisposable
         }
 
         return null;
-    }
-
-    /// <summary>Free space beyond a margin above every threshold of eviction and image garbage collection.</summary>
-    public static long SpareBytes(KubeletOptions kubelet, (long Total, long Available) disk)
-    {
-        var threshold = kubelet
-            .EvictionThresholds.Where(t =>
-                t.Signal is EvictionSignal.NodeFsAvailable or EvictionSignal.ImageFsAvailable
-            )
-            .Select(t => t.Value.Of(disk.Total))
-            .Append((long)(disk.Total * (1 - kubelet.ImageGcHighThreshold)))
-            .Max();
-        return disk.Available - threshold - Math.Min(disk.Total / 20, 5L << 30);
     }
 
     /// <summary>Keeps the copies until cancelled.</summary>
@@ -166,6 +160,16 @@ internal sealed class ImageMirror : IDisposable
         }
     }
 
+    public Task<ReclaimableSpace> MeasureAsync(CancellationToken cancellationToken) =>
+        Task.FromResult(new ReclaimableSpace(_directory, _copies.Bytes));
+
+    // Copies have the largest reserve, so they are below it whenever another use is short.
+    public Task FreeAsync(Func<bool> isEnough, CancellationToken cancellationToken)
+    {
+        Trim();
+        return Task.CompletedTask;
+    }
+
     public void Dispose() => _peers.Dispose();
 
     private async Task TrimAsync(CancellationToken cancellationToken)
@@ -173,7 +177,14 @@ internal sealed class ImageMirror : IDisposable
         while (true)
         {
             await Polling.NextAsync(TimeSpan.FromSeconds(5), _time, cancellationToken);
-            Trim();
+            try
+            {
+                await _copies.TrimAsync(cancellationToken);
+            }
+            catch (Exception e) when (ExpectedFailure.Is(e))
+            {
+                _log.LogWarning("Failed to delete image copies: {Error}", e.Message);
+            }
         }
     }
 

@@ -2,7 +2,6 @@ using System.Collections.Concurrent;
 using Microsoft.Extensions.Logging;
 using Trireme.Api;
 using Trireme.Api.Models.Storage.V1;
-using Trireme.Api.Volumes;
 using Trireme.Client;
 using Trireme.Client.Events;
 using Trireme.Component.Lifetime;
@@ -105,18 +104,15 @@ internal sealed class VolumeUpkeep(
 
     private void WarnIfFilling(Kept kept, VolumeUsage? bytes, VolumeUsage? files)
     {
-        var isDue = kept.WarnedAt is not { } warned || time.GetElapsedTime(warned) >= VolumeFilling.Interval;
-        var isFilling = IsFilling(bytes) || IsFilling(files);
-        if (isDue && isFilling && kept.Volume is { IsReadOnly: false, Claim.Name: var claim })
+        if (kept.Volume is { IsReadOnly: false, Claim.Name: var claim })
         {
-            events.Event(kept.Volume.Pod, "Warning", VolumeFilling.Reason, VolumeFilling.Describe(claim, IsFilling(bytes) ? "space" : "inodes"));
-            kept.WarnedAt = time.GetTimestamp();
+            (kept.Filling ??= new(events, time)).Observe(kept.Volume.Pod, claim, OccupancyOf(bytes), OccupancyOf(files));
         }
     }
 
     // CSI requires only the total. What is available also leaves out the blocks that are reserved for root.
-    private static bool IsFilling(VolumeUsage? usage) =>
-        usage is { Total: > 0 } && 100.0 * usage.Used / (usage.Available > 0 ? usage.Used + usage.Available : usage.Total) >= VolumeFilling.WarningPercent;
+    private static Occupancy OccupancyOf(VolumeUsage? usage) =>
+        usage is { Total: > 0 } ? new(usage.Used, usage.Available > 0 ? usage.Available : Math.Max(0, usage.Total - usage.Used)) : default;
 
     private async Task RepublishAsync(PodVolume volume, Publication publication, Driver driver, CSIDriverSpec spec, CancellationToken cancellationToken)
     {
@@ -162,6 +158,6 @@ internal sealed class VolumeUpkeep(
 
         public string? Abnormal { get; set; }
 
-        public long? WarnedAt { get; set; }
+        public FillingWatch? Filling { get; set; }
     }
 }

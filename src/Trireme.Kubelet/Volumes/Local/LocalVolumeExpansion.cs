@@ -9,7 +9,7 @@ using Trireme.Primitives;
 
 namespace Trireme.Kubelet.Volumes.Local;
 
-/// <summary>Completes the expansion of a claim after an administrator has enlarged its local volume.</summary>
+/// <summary>Completes the expansion of a claim after its local volume has been enlarged.</summary>
 internal sealed class LocalVolumeExpansion(
     LocalVolumeMounts mounts,
     KubeletPaths paths,
@@ -22,12 +22,19 @@ internal sealed class LocalVolumeExpansion(
     // A node may read the claims of its pods, but not watch them.
     private static readonly TimeSpan s_period = TimeSpan.FromSeconds(30);
 
+    /// <summary>Without it, volumes of the default StorageClass are left alone.</summary>
+    public DirectoryGrowth? Directories { get; init; }
+
     public Task RunAsync(CancellationToken cancellationToken) =>
         Loops.EveryAsync(s_period, time, ExpandAllAsync, cancellationToken, LoopWatch.Unbounded);
 
     internal async Task ExpandAllAsync(CancellationToken cancellationToken)
     {
-        foreach (var mount in mounts.InUse.Where(IsExpandable).DistinctBy(mount => mount.Volume.Claim))
+        var managed = mounts
+            .InUse.Where(mount => mount.Volume.IsManaged)
+            .DistinctBy(mount => mount.Volume.Claim)
+            .ToLookup(IsProvisioned);
+        foreach (var mount in managed[false].Concat(Directories?.FindChanged([.. managed[true]]) ?? []))
         {
             try
             {
@@ -40,9 +47,7 @@ internal sealed class LocalVolumeExpansion(
         }
     }
 
-    // The directories of the default StorageClass have no size to change.
-    private bool IsExpandable(LocalMount mount) =>
-        mount.Volume.IsManaged && Path.GetDirectoryName(mount.Volume.Path) != paths.LocalVolumes;
+    private bool IsProvisioned(LocalMount mount) => Path.GetDirectoryName(mount.Volume.Path) == paths.LocalVolumes;
 
     private async Task ExpandAsync(LocalMount mount, CancellationToken cancellationToken)
     {
@@ -53,6 +58,8 @@ internal sealed class LocalVolumeExpansion(
             return;
         }
 
+        var directories = IsProvisioned(mount) ? Directories : null;
+        directories?.Record(volumeName, VolumeExpansion.SizeOf(status.Capacity));
         var requested = VolumeExpansion.SizeOf(claim.Spec.Resources?.Requests);
         if (requested <= VolumeExpansion.SizeOf(status.Capacity) && !VolumeExpansion.WaitsForNode(status))
         {
@@ -66,6 +73,12 @@ internal sealed class LocalVolumeExpansion(
         }
 
         var size = VolumeExpansion.SizeOf(volume.Spec.Capacity);
+        if (size < requested && directories is not null)
+        {
+            // The volume controller is about to raise it.
+            return;
+        }
+
         if (size < requested)
         {
             events.Event(
@@ -79,7 +92,7 @@ internal sealed class LocalVolumeExpansion(
 
         try
         {
-            await GrowAsync(mount, size);
+            await (directories?.RequireRoomAsync(mount.Path, size, cancellationToken) ?? GrowAsync(mount, size));
         }
         catch (VolumeException e)
         {
@@ -88,6 +101,7 @@ internal sealed class LocalVolumeExpansion(
         }
 
         await client.UpdateStatusAsync(VolumeExpansion.Finished(claim, size), cancellationToken);
+        directories?.Record(volumeName, size);
         events.Event(claim, "Normal", "FileSystemResizeSuccessful", $"Expanded volume {volumeName} to {size}");
     }
 

@@ -11,14 +11,24 @@ public sealed class CopyStoreTests : IDisposable
     private readonly TempDirectory _directory = new();
     private readonly FakeTimeProvider _time = new(Pods.Noon);
     private long _space = 10;
+    private long _reclaimable;
 
     private FileInfo[] Blobs => Directory.CreateDirectory(_directory["blobs"]).GetFiles();
 
     public void Dispose() => _directory.Dispose();
 
     [Fact]
-    public void Copies_stop_short_of_the_eviction_threshold() =>
-        Assert.Equal(100, ImageMirror.SpareBytes(new KubeletOptions { NodeName = "a" }, (1000, 300)));
+    public async Task Room_is_made_before_a_copy_is_refused_or_deleted()
+    {
+        (_space, _reclaimable) = (0, 4);
+        var store = Open();
+        await AddAsync(store, "aaaa");
+
+        (_space, _reclaimable) = (0, 4);
+        await store.TrimAsync(TestContext.Current.CancellationToken);
+
+        Assert.Equal(["aaaa"], Contents());
+    }
 
     [Fact]
     public async Task Copies_take_only_spare_space_and_the_oldest_goes_first()
@@ -95,7 +105,10 @@ public sealed class CopyStoreTests : IDisposable
             new BlobStore(_directory.Path, _directory["blobs"]),
             () => _space - Blobs.Sum(f => f.Length),
             _time
-        );
+        )
+        {
+            MakeRoomAsync = (_, _) => Task.FromResult(_space += Interlocked.Exchange(ref _reclaimable, 0)),
+        };
 
     private Task AddAsync(CopyStore store, string content, string? sent = null)
     {

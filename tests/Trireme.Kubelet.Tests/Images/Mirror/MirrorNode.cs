@@ -127,6 +127,7 @@ internal sealed class MirrorNode(string name, TestApi api, ContainerdProcess con
         var pulled = new PulledImages(new CheckpointStore(PathOf("records")), new CheckpointStore(PathOf("secrets")));
         var mirror = ImageMirror.Create(
             options,
+            new(options),
             () => options.Address,
             Cri,
             api,

@@ -1,0 +1,60 @@
+using Trireme.Api;
+using Trireme.Kubelet.Disk;
+using Trireme.Kubelet.Eviction;
+using Trireme.Primitives;
+
+namespace Trireme.Kubelet.Volumes.Local;
+
+/// <summary>The part of an expansion that is special to the directories of the default StorageClass.</summary>
+/// <param name="directories">Their disk.</param>
+/// <param name="volumes">Knows each volume's size for evictions and metrics.</param>
+/// <param name="capacityOf">The capacity that a PersistentVolume has now, from a watch.</param>
+/// <param name="time">Clock.</param>
+internal sealed class DirectoryGrowth(
+    LocalVolumeDirectories directories,
+    PersistentVolumes volumes,
+    Func<string, Quantity?> capacityOf,
+    TimeProvider time
+)
+{
+    // The size in the status of each mounted volume's claim. An expansion begins with a larger PersistentVolume.
+    private readonly Dictionary<string, Quantity> _sizes = [];
+
+    /// <summary>The volumes whose claims are worth a request, so that an idle node sends none.</summary>
+    public List<LocalMount> FindChanged(IReadOnlyList<LocalMount> mounts)
+    {
+        foreach (var gone in _sizes.Keys.Except(mounts.Select(mount => mount.Volume.VolumeName)).ToList())
+        {
+            _sizes.Remove(gone);
+        }
+
+        return
+        [
+            .. mounts.Where(mount =>
+                !_sizes.TryGetValue(mount.Volume.VolumeName, out var size) || capacityOf(mount.Volume.VolumeName) > size
+            ),
+        ];
+    }
+
+    /// <summary>Records the size that a claim has been granted.</summary>
+    public void Record(string volume, Quantity size)
+    {
+        _sizes[volume] = size;
+        volumes.Resize(volume, size.LongValue);
+    }
+
+    /// <exception cref="VolumeException">The disk could not hold the volume at that size.</exception>
+    public async Task RequireRoomAsync(string path, Quantity size, CancellationToken cancellationToken)
+    {
+        var used = await BlockingCall.RunAsync(() => DiskUsage.AllocatedIn(path, time.GetUtcNow()).Bytes);
+        var obtainable = await directories.ConfirmRoomAsync(
+            DiskUse.Workloads,
+            size.LongValue - used,
+            cancellationToken
+        );
+        if (size.LongValue > used + obtainable)
+        {
+            throw new VolumeException($"the node's disk has room for at most {(used + obtainable) >> 20}Mi");
+        }
+    }
+}
