@@ -147,7 +147,7 @@ public sealed class ApiServerHost
         {
             Outside = _options.TokenWebhook is { } tokenWebhook ? new WebhookTokenAuthenticator(tokenWebhook, audiences, _metrics, _time, Log<WebhookTokenAuthenticator>()) : null,
         };
-        List<IAuthenticator> authenticators = clientAuthorities is null ? [tokens] : [new ClientCertificateAuthenticator(clientAuthorities, _time), tokens];
+        List<IAuthenticator> authenticators = clientAuthorities is null ? [tokens] : [new ClientCertificateAuthenticator(clientAuthorities, _time) { NodeOffSince = _options.NodeOffSince }, tokens];
 
         // Other servers that serve a part of the API.
         var loopback = new Loopback(_registry, authorizer);

@@ -25,6 +25,9 @@ public sealed record ApiServerOptions
     /// <summary>Authorities of client certificates (PEM); null accepts none.</summary>
     public string? ClientCaFile { get; init; }
 
+    /// <inheritdoc cref="Authn.ClientCertificateAuthenticator.NodeOffSince"/>
+    public Func<string, DateTimeOffset?> NodeOffSince { get; init; } = _ => null;
+
     /// <summary>Lines of <c>token,user,uid,"groups"</c>; null for none.</summary>
     public string? TokenAuthFile { get; init; }
 

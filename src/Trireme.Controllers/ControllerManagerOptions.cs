@@ -107,6 +107,9 @@ public sealed record ControllerManagerOptions
     /// <summary>Whether the operator has run <c>trireme automation pause</c>.</summary>
     public Func<bool> IsAutomationPaused { get; init; } = static () => false;
 
+    /// <summary>Whether the cluster is being turned off, or waits for its machines to start again.</summary>
+    public Func<bool> IsClusterOff { get; init; } = static () => false;
+
     /// <summary>Whether outages are recorded in kube-system. Managers in tests and simulations leave it off.</summary>
     public bool RecordsOutages { get; init; }
 

@@ -274,21 +274,34 @@ public static class KubeletHost
             time,
             loggers.CreateLogger<EvictionManager>());
         var urgent = new UrgentEviction(eviction, cgroups, () => pods.Pods, time);
+        var suspension = syncer.Suspension = new PodSuspension(options, client, time, log)
+        {
+            Pods = () => [.. pods.Pods.Where(p => !HasStopped(p.Uid()))],
+            HasListedPods = () => pods.ApiSeen,
+            Interrupt = workers.Interrupt,
+            Fail = (pod, grace) => workers.Kill(pod, grace, NodeShutdown.Termination, removed: false),
+        };
         var shutdown = new NodeShutdown(
             options,
             () => [.. pods.Pods.Where(p => workers.StateOf(p.Uid()) is PodWorkState.Syncing or PodWorkState.Terminating)],
             (pod, grace, reason) => workers.Kill(pod, grace, reason, removed: false),
             pod => workers.Kill(pod, null, null, removed: true), // as it is wanted all the same, it begins anew
-            uid => (pods.HasEnded(uid) || workers.StateOf(uid) is null) && !csi.Volumes.Holds(uid), // a volume that is still in use could not follow its pod
+            HasStopped,
             events,
             time,
-            loggers.CreateLogger<NodeShutdown>());
+            loggers.CreateLogger<NodeShutdown>())
+        {
+            ArePodsSuspended = () => suspension.IsActive,
+        };
         var shutdownWatch = new ShutdownWatch(options.SystemBus, options.LogindConfiguration, shutdown, time, loggers.CreateLogger<ShutdownWatch>());
         admission.Hindrance = pod => shutdown.Refusal ?? eviction.Refuse(pod);
         syncer.Drain.IsUrgent = pod => shutdown.Refusal is not null || pods.Find(pod.Uid()) is null;
         ownRuntime?.Starts.FindPod = pods.Find;
 
         IReadOnlyList<Api.Models.Core.V1.Pod> Running() => [.. pods.Pods.Where(p => workers.StateOf(p.Uid()) == PodWorkState.Syncing)];
+
+        // A volume that is still in use could not follow its pod.
+        bool HasStopped(string uid) => (pods.HasEnded(uid) || workers.StateOf(uid) is null) && !csi.Volumes.Holds(uid);
 
         // The node itself.
         KubeletConditions Problems() => new(
@@ -423,6 +436,7 @@ public static class KubeletHost
             new MemoryGuard(options, machine, cgroups, urgent, time).RunAsync,
             new PidGuard(options, cgroups, urgent, time).RunAsync,
             new DiskGuard(options, paths.Root, signals, diskUsage, urgent, time, loggers.CreateLogger<DiskGuard>()).RunAsync,
+            suspension.RunAsync,
             shutdownWatch.RunAsync);
         log.LogInformation("Kubelet of node {Node} is stopping; containers keep running", options.NodeName);
     }

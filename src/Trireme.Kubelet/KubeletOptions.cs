@@ -74,6 +74,9 @@ public sealed record KubeletOptions
     /// <summary>While it holds, failed volumes are only reported.</summary>
     public Func<bool> IsAutomationPaused { get; init; } = () => false;
 
+    /// <summary>Returns an order for as long as the node's pods have to stay stopped.</summary>
+    public Func<Shutdown.PodStopOrder?> FindStopOrder { get; init; } = () => null;
+
     public int MaxPods { get; init; } = 110;
 
     /// <summary>Directory of container logs.</summary>

@@ -42,6 +42,7 @@ settings           30 lab | Settings survive bad flags, a lockout, a power cut, 
 settings-upgrade   75 lab dotnet git | Settings work after an upgrade from a release that has none, and after a rollback
 settings-address   30 lab curl | The virtual IP changes under a client, rolls back, and reaches a server that was off
 settings-witness   30 lab | Settings reach a witness, and a server that was off
+shutdown           30 lab openssl python3 ceph-osd upsd upsmon | A UPS turns the cluster off, and it starts in any order with expired certificates
 situations        150 lab curl openssl mmdebstrap | The shop recovers from each chaos situation without losing an order
 soak              150 root amd64 dotnet | The shop through the loss of each machine, and eight situations in a row
 soak-volumes       60 root dotnet | Ceph keeps its data through removed, wiped and lost machines
@@ -90,6 +91,7 @@ run_settings() { "$system/settings-test" "$binary" "$lab" single; }
 run_settings-upgrade() { old=$(binary_of b074c2c3); "$system/settings-test" "$binary" "$lab" upgrade "$old"; }
 run_settings-address() { "$system/settings-test" "$binary" "$lab" virtual-ip; }
 run_settings-witness() { "$system/settings-test" "$binary" "$lab" witness; }
+run_shutdown() { "$system/shutdown-test" "$binary" "$lab"; }
 run_situations() { TRIREME=$binary "$system/situations"; }
 run_soak() { ./test endtoend --soak; }
 run_soak-volumes() { ./test volumes --soak; }

@@ -16,7 +16,13 @@ public sealed class ClientCertificateAuthenticator(CertificateAuthorityFile auth
 {
     private static readonly TimeSpan s_verifiedFor = TimeSpan.FromMinutes(5);
 
+    private static readonly TimeSpan s_expiredVerifiedFor = TimeSpan.FromSeconds(10);
+
     private readonly ConditionalWeakTable<X509Certificate2, Verified> _verified = [];
+
+    /// <summary>When a node was turned off with the whole cluster, while that is starting again; otherwise null.</summary>
+    /// <remarks>Its certificate counts if it was valid then, so that the node can renew it.</remarks>
+    public Func<string, DateTimeOffset?> NodeOffSince { get; init; } = _ => null;
 
     public ValueTask<AuthenticationResult> AuthenticateAsync(HttpContext http, CancellationToken cancellationToken)
     {
@@ -40,12 +46,21 @@ public sealed class ClientCertificateAuthenticator(CertificateAuthorityFile auth
         var until = now + s_verifiedFor;
         if (!authorities.Verify(certificate, null, KeyPurpose.ClientAuth, out var why))
         {
-            return new Verified(AuthenticationResult.Failed($"x509: certificate {certificate.Subject} is not valid: {why}"), until);
+            return ExpiredWhileOff(certificate)
+                ? new Verified(UserOf(certificate), now + s_expiredVerifiedFor)
+                : new Verified(AuthenticationResult.Failed($"x509: certificate {certificate.Subject} is not valid: {why}"), until);
         }
 
         var expires = new DateTimeOffset(certificate.NotAfter.ToUniversalTime());
         return new Verified(UserOf(certificate), expires < until ? expires : until);
     }
+
+    private bool ExpiredWhileOff(X509Certificate2 certificate) =>
+        CertificateSubject.TryRead(certificate, out var subject, out _)
+        && subject.CommonName.Split(':', 3) is ["system", "node", var node]
+        && subject.Organizations.SequenceEqual([Api.WellKnownUsers.Nodes])
+        && NodeOffSince(node) is { } since
+        && authorities.Verify(certificate, null, KeyPurpose.ClientAuth, out _, since);
 
     private static AuthenticationResult UserOf(X509Certificate2 certificate)
     {

@@ -33,6 +33,8 @@ internal sealed record CephMaps(long Epoch, CephMonitor[] Monitors, string[] Quo
 
     public Guid[] RemovedDisks { get; init; } = [];
 
+    public RebuildHold RebuildHold { get; init; }
+
     public bool HasFileSystem { get; init; }
 
     /// <summary>The release that all monitors run, if the OSDs are not yet required to run it.</summary>
@@ -62,6 +64,10 @@ internal sealed record CephMaps(long Epoch, CephMonitor[] Monitors, string[] Quo
                     .Where(key => key.Name.StartsWith(RemovedPrefix, StringComparison.Ordinal))
                     .Select(key => Guid.Parse(key.Name.AsSpan(RemovedPrefix.Length))),
             ],
+            RebuildHold = new(
+                Text(osds, "flags").Split(',').Contains(RebuildHold.Flag),
+                keys.TryGetProperty(RebuildHold.OwnerKey, out _)
+            ),
             PendingRelease = release == Text(osds, "require_osd_release") ? null : release,
             HasFileSystem = Items(osds, "pools")
                 .Any(pool => pool.GetProperty("application_metadata").TryGetProperty("cephfs", out _)),

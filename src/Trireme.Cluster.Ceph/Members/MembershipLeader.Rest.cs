@@ -35,6 +35,6 @@ internal sealed partial class MembershipLeader
     {
         var isCalm = _calmView is not null && await _writeTimer.IsIdleAsync(_calmView, cancellationToken);
         var stamp = isCalm ? await CephStamp.ReadAsync(ceph, time, cancellationToken) : null;
-        return _changes.IsUnchanged(stamp, _nodes.Current, _secrets.Current, _requests.Current);
+        return _changes.IsUnchanged(stamp, _nodes.Current, _secrets.Current, _requests.Current, IsClusterOff());
     }
 }

@@ -23,6 +23,9 @@ internal sealed partial class MembershipLeader(
     private readonly DamageRepair _repair = new(ceph, gate, time);
     private bool _isBusy;
 
+    /// <summary>Whether the cluster is being turned off, or waits for its machines to start again.</summary>
+    public Func<bool> IsClusterOff { get; init; } = () => false;
+
     /// <returns>Whether work is under way.</returns>
     public async Task<bool> RoundAsync(CancellationToken cancellationToken)
     {
@@ -103,6 +106,11 @@ internal sealed partial class MembershipLeader(
         if (await TryReadMapsAsync(cancellationToken) is not { } maps)
         {
             return await RegainQuorumAsync(round, cluster, cancellationToken);
+        }
+
+        foreach (var command in maps.RebuildHold.CommandsFor(IsClusterOff()))
+        {
+            await ceph.RunAsync(command, cancellationToken);
         }
 
         cluster = await RecordMonitorsAsync(round, cluster, maps, cancellationToken);

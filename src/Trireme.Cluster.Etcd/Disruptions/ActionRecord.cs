@@ -31,7 +31,11 @@ public sealed record ActionRecord(
 }
 
 /// <summary>An operator's order to stop automatic actions.</summary>
-public sealed record AutomationPause(string Reason, DateTimeOffset Since);
+public sealed record AutomationPause(string Reason, DateTimeOffset Since)
+{
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public ShutdownOrder? Shutdown { get; init; }
+}
 
 /// <summary>The state of the disruption gate, as <c>trireme status</c> shows it.</summary>
 public sealed record AutomationStatus(
@@ -60,6 +64,7 @@ public sealed record TurnReservation(string Machine, string Purpose, string Cond
 )]
 [JsonSerializable(typeof(ActionRecord[]))]
 [JsonSerializable(typeof(AutomationPause))]
+[JsonSerializable(typeof(ShutdownOrder))]
 [JsonSerializable(typeof(TurnReservation))]
 internal sealed partial class DisruptionJson : JsonSerializerContext
 {

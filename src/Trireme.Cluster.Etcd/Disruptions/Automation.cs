@@ -17,8 +17,8 @@ public sealed class Automation(MachineDirectory directory, MachineConfig config,
     {
         await using var store = EtcdMembers.OpenStore(directory, config.AdvertiseAddress, time);
         var board = new DisruptionBoard(store, time);
-        await board.SetPauseAsync(pause, cancellationToken);
-        PauseMarker.Set(directory, pause is not null);
+        var stored = await board.ChangePauseAsync(before => Replace(before, pause), cancellationToken);
+        PauseMarker.Set(directory, stored is not null, stored?.Shutdown);
         return (await board.ReadAsync(cancellationToken)).Holder;
     }
 
@@ -39,10 +39,19 @@ public sealed class Automation(MachineDirectory directory, MachineConfig config,
     {
         var pause =
             config.HoldsStore && PauseMarker.Since(directory) is { } since
-                ? new AutomationPause("last known state", since)
+                ? new AutomationPause("last known state", since) { Shutdown = PauseMarker.ShutdownIn(directory) }
                 : null;
         return new AutomationStatus(pause, null, [], [.. Enumerable.Reverse(_journal.Read(config.Name))]);
     }
+
+    /// <summary>Only resuming cancels a shutdown.</summary>
+    internal static AutomationPause? Replace(AutomationPause? before, AutomationPause? wanted) =>
+        wanted is not null && before?.Shutdown is { } order
+            ? wanted with
+            {
+                Shutdown = order with { KeepsPause = true },
+            }
+            : wanted;
 
     /// <summary>Until cancelled: expires abandoned entries, copies the pause to disk and publishes the journal.</summary>
     internal async Task SyncAsync(Action<AutomationStatus?> report, ILogger logger, CancellationToken cancellationToken)
@@ -74,8 +83,15 @@ public sealed class Automation(MachineDirectory directory, MachineConfig config,
         while (true)
         {
             var state = await board.ReadAsync(cancellationToken);
-            report(state);
-            PauseMarker.Set(directory, state.Paused is not null);
+            try
+            {
+                PauseMarker.Set(directory, state.Paused is not null, state.Paused?.Shutdown);
+            }
+            finally
+            {
+                report(state);
+            }
+
             var history = _journal.Read(config.Name);
             if (!history.SequenceEqual(published))
             {
@@ -83,7 +99,11 @@ public sealed class Automation(MachineDirectory directory, MachineConfig config,
                 published = history;
             }
 
-            await Polling.NextAsync(s_syncInterval, time, cancellationToken);
+            await Polling.NextAsync(
+                state.Paused?.Shutdown is null ? s_syncInterval : Polling.Tick,
+                time,
+                cancellationToken
+            );
         }
     }
 }

@@ -107,13 +107,28 @@ internal sealed class DisruptionBoard(IRevisionedStore store, TimeProvider time)
         TryCommitAsync(new Transaction([], [Operation.Put(WaiterKey(action), Serialize(action))]), cancellationToken);
 
     /// <summary>Pauses automation, or resumes it when <paramref name="pause"/> is null.</summary>
-    public async Task SetPauseAsync(AutomationPause? pause, CancellationToken cancellationToken)
+    public async Task SetPauseAsync(AutomationPause? pause, CancellationToken cancellationToken) =>
+        await store.CommitAsync(new Transaction([], [WriteOf(pause)]), cancellationToken);
+
+    /// <summary>Replaces the pause by a function of it, without losing another writer's change. Returns the result.</summary>
+    public async Task<AutomationPause?> ChangePauseAsync(
+        Func<AutomationPause?, AutomationPause?> change,
+        CancellationToken cancellationToken
+    )
     {
-        var type = DisruptionJson.Default.AutomationPause;
-        var operation = pause is null
-            ? Operation.Delete(PauseKey)
-            : Operation.Put(PauseKey, JsonSerializer.SerializeToUtf8Bytes(pause, type));
-        await store.CommitAsync(new Transaction([], [operation]), cancellationToken);
+        var current = (await store.GetAsync(PauseKey, null, cancellationToken)).Entry;
+        while (true)
+        {
+            var pause = change(current is null ? null : ReadPause(current));
+            var unchanged = new Condition(PauseKey, current?.ModRevision ?? Revision.None);
+            var result = await store.CommitAsync(new Transaction([unchanged], [WriteOf(pause)]), cancellationToken);
+            if (result.Succeeded)
+            {
+                return pause;
+            }
+
+            current = result.Current[0];
+        }
     }
 
     /// <summary>Writes or renews the reservation, or removes it when <paramref name="turn"/> is null.</summary>
@@ -142,6 +157,14 @@ internal sealed class DisruptionBoard(IRevisionedStore store, TimeProvider time)
         var type = DisruptionJson.Default.ActionRecordArray;
         return [.. list.Entries.SelectMany(e => DisruptionJson.TryRead(e.Value, type) ?? []).OfType<ActionRecord>()];
     }
+
+    private static Operation WriteOf(AutomationPause? pause) =>
+        pause is null
+            ? Operation.Delete(PauseKey)
+            : Operation.Put(
+                PauseKey,
+                JsonSerializer.SerializeToUtf8Bytes(pause, DisruptionJson.Default.AutomationPause)
+            );
 
     private static string WaiterKey(ActionRecord action) => $"{WaiterPrefix}{action.Machine}/{action.Action}";
 

@@ -94,7 +94,13 @@ public sealed class ClusterStatusReader(IApiClient client, MachineDirectory? dir
         var backups = volumes.Where(volume => wanted.Contains(volume.Spec?.ClaimRef?.Uid)).GroupBy(v => v.Spec!.ClaimRef!.Namespace ?? "").OrderBy(space => space.Key, StringComparer.Ordinal)
             .Select(space => BackupCoverage.Of(space.Key, [.. space], snapshot?.AtTarget)).ToList();
         warnings.AddRange(backups.SelectMany(coverage => coverage.Warnings));
-        if (automation?.Paused is { } pause)
+        if (automation?.Paused?.Shutdown is { } shutdown)
+        {
+            warnings.Add(shutdown.Stage == ShutdownStage.Starting
+                ? "the cluster is starting after 'trireme shutdown': failover and alerts wait for all machines, or for 'trireme automation resume'"
+                : $"the cluster was ordered to shut down at {shutdown.Since:u}: 'trireme automation resume' cancels that");
+        }
+        else if (automation?.Paused is { } pause)
         {
             warnings.Add($"automation has been paused since {pause.Since:u} ({pause.Reason}): etcd is not repaired until you run 'trireme automation resume'");
         }

@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging;
+using Trireme.Cluster.Disruptions;
 using Trireme.Cluster.Pki;
 using Trireme.Primitives;
 
@@ -15,6 +16,8 @@ internal sealed class CertificateRotation(MachineDirectory directory, Func<Machi
 
     // A machine that was off for long may have little time left, and a cluster that does not answer yet will soon.
     private static readonly TimeSpan s_firstRetry = TimeSpan.FromMinutes(1);
+
+    private static readonly TimeSpan s_startRetry = TimeSpan.FromSeconds(10);
 
     private static readonly TimeSpan s_clockInterval = TimeSpan.FromSeconds(2);
 
@@ -35,7 +38,8 @@ internal sealed class CertificateRotation(MachineDirectory directory, Func<Machi
             }
             catch (Exception e) when ((e is OperationCanceledException && !cancellationToken.IsCancellationRequested) || ExpectedFailure.Is(e))
             {
-                interval = retry;
+                // An expired certificate is accepted only until the cluster has started.
+                interval = PauseMarker.ShutdownIn(directory) is null ? retry : s_startRetry;
                 retry = retry * 2 < s_interval ? retry * 2 : s_interval;
                 logger.LogWarning("Certificate renewal failed, retrying in {Interval}: {Reason}", interval, e.Message);
             }

@@ -16,6 +16,10 @@ internal sealed record MachineReboot(string RequiredFile, Func<CancellationToken
     /// <summary>Returns the release of an installed kernel that is newer than the running one.</summary>
     public Func<string?> FindNewerKernel { get; init; } = static () => null;
 
+    /// <summary>Begins an orderly shutdown after which the machine stays off.</summary>
+    public Func<CancellationToken, Task> PowerOffAsync { get; init; } =
+        static _ => throw new PhaseException("this machine cannot power itself off");
+
     /// <summary>Null unless the machine is provably this supervisor's own, and not a host that it shares.</summary>
     public static MachineReboot? Find(MachineDirectory directory) =>
         Choose(
@@ -32,6 +36,9 @@ internal sealed record MachineReboot(string RequiredFile, Func<CancellationToken
             var lab = Path.IsPathRooted(switchboard) ? new LabReboot(Path.GetDirectoryName(switchboard) ?? "/") : null;
             return lab is not null && Directory.Exists(lab.Folder)
                 ? new(lab.RequiredFile, stop => File.WriteAllTextAsync(lab.RequestFile, "", stop))
+                {
+                    PowerOffAsync = stop => File.WriteAllTextAsync(lab.RequestFile, LabReboot.PowerOff, stop),
+                }
                 : null;
         }
 
@@ -40,6 +47,8 @@ internal sealed record MachineReboot(string RequiredFile, Func<CancellationToken
         return isInService && isChildOfSystemd
             ? new("/run/reboot-required", stop => SystemTool.RunAsync("systemctl", ["reboot"], stop))
             {
+                PowerOffAsync = stop => SystemTool.RunAsync("systemctl", ["poweroff"], stop),
+
                 // A container has its host's kernel, whatever it installs.
                 FindNewerKernel = () =>
                     KernelTunables.OwnsKernel

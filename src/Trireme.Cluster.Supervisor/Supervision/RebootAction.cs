@@ -8,7 +8,7 @@ namespace Trireme.Cluster.Supervision;
 internal sealed class RebootAction(MachineDirectory directory, MachineReboot? reboot, string boot, TimeProvider time)
     : ITurnAction
 {
-    private static readonly TimeSpan s_shutdownTimeout = TimeSpan.FromMinutes(10);
+    public static readonly TimeSpan ShutdownTimeout = TimeSpan.FromMinutes(10);
 
     private readonly string _handledFile = Path.Combine(directory.Root, "reboot-handled");
 
@@ -75,12 +75,12 @@ internal sealed class RebootAction(MachineDirectory directory, MachineReboot? re
             async () =>
             {
                 await reboot.StartAsync(cancellationToken);
-                await Task.Delay(s_shutdownTimeout, time, cancellationToken);
+                await Task.Delay(ShutdownTimeout, time, cancellationToken);
             },
             cancellationToken
         );
         return TurnOutcome.Failed(
-            $"it did not shut down in {s_shutdownTimeout.TotalMinutes:0} minutes: see 'systemctl list-jobs' there"
+            $"it did not shut down in {ShutdownTimeout.TotalMinutes:0} minutes: see 'systemctl list-jobs' there"
         );
     }
 }

@@ -117,7 +117,10 @@ public sealed class StorageAgentHost(
     private async Task LeadAsync(IApiClient client, CancellationToken cancellationToken)
     {
         using var ceph = new CephClient(new(_ceph.Config, CephDirectory.AdminEntity, _ceph.AdminKeyring));
-        var leader = new MembershipLeader(client.Confirmed(), ceph, ThroughGateAsync, time, _logger);
+        var leader = new MembershipLeader(client.Confirmed(), ceph, ThroughGateAsync, time, _logger)
+        {
+            IsClusterOff = () => PauseMarker.ShutdownIn(_ceph.Machine) is not null,
+        };
         var membership = _loops.KeepAsync(
             "membership",
             stop => Loops.RunTogetherAsync(stop, leader.WatchAsync, token => RepeatAsync(leader.RoundAsync, token)),

@@ -4,6 +4,7 @@ using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
 using Trireme.Client.Events;
 using Trireme.Cluster.Daemons;
+using Trireme.Cluster.Disruptions;
 using Trireme.Cluster.Fencing;
 using Trireme.Cluster.Pki;
 using Trireme.Component.Lifetime;
@@ -66,9 +67,15 @@ public sealed partial class SupervisorHost
         var relay = new PauseRelay(client, _time, _logger);
         await (
             _config.HoldsStore
-                ? relay.PublishAsync(() => _automation, cancellationToken)
-                : relay.FollowAsync(_directory, cancellationToken)
+                ? relay.PublishAsync(() => _automation, ReadPauseAsync, _pauseToPublish, cancellationToken)
+                : relay.FollowAsync(_directory, _pauseChanged, cancellationToken)
         );
+
+        async Task<AutomationPause?> ReadPauseAsync(CancellationToken stop)
+        {
+            await using var etcd = OpenEtcd();
+            return (await new DisruptionBoard(etcd, _time).ReadAsync(stop)).Paused;
+        }
     }
 
     // Restarts of etcd need the gate, and the fencing guard has its watchdog.

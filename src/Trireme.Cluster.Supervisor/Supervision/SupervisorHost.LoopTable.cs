@@ -19,6 +19,7 @@ public sealed partial class SupervisorHost
             new("upgrade follower", Everywhere, FollowUpgradesAsync),
             new("CA rotation", Everywhere, FollowAuthoritiesAsync),
             new("rollout follower", Everywhere, FollowTurnsAsync),
+            new("cluster shutdown", Everywhere, FollowShutdownAsync),
             new("settings follower", Everywhere, FollowSettingsAsync),
             new("machine protection", Everywhere, ProtectMachineAsync),
             new("metrics server", Everywhere, ServeMetricsAsync),

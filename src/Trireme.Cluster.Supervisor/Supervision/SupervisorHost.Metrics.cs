@@ -38,7 +38,17 @@ public sealed partial class SupervisorHost
     }
 
     private Task SyncAutomationAsync(CancellationToken cancellationToken) =>
-        new Automation(_directory, _config, _time).SyncAsync(state => _automation = state, _logger, cancellationToken);
+        new Automation(_directory, _config, _time).SyncAsync(OnAutomationState, _logger, cancellationToken);
+
+    private void OnAutomationState(AutomationStatus? state)
+    {
+        _automation = state;
+        if (state?.Paused?.Shutdown is not null)
+        {
+            _pauseChanged.Call();
+            _pauseToPublish.Call();
+        }
+    }
 
     private async Task TrackStorageHealthAsync(CancellationToken cancellationToken)
     {

@@ -45,7 +45,8 @@ public sealed partial class SupervisorHost
             var config = _config;
             var members = config.HoldsStore ? _members.Confirmed : await ListExternalMembersAsync(cancellationToken);
             var ready = _pool.Backends.Count(backend => backend.Health == BackendHealth.Ready);
-            tracker.Update(rules.Observe(config, new(members, ready, notifier.State?.SnapshotFailure), _clusterFacts));
+            var observed = rules.Observe(config, new(members, ready, notifier.State?.SnapshotFailure), _clusterFacts);
+            tracker.Update(IsClusterOff ? [] : observed);
 
             var receivers = Receiver.Of(config);
             var peers = receivers.Count == 0 ? [] : KnownMachine.ServerAddresses(_endpoints.Known);

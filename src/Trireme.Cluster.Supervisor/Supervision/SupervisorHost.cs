@@ -68,6 +68,7 @@ public sealed partial class SupervisorHost : IUpgradedSupervisor
         _time = time;
         _endpoints = new EndpointBook(directory, _logger);
         _loops = new LoopKeeper(time, _logger);
+        (_pauseChanged, _pauseToPublish) = (new(time), new(time));
         _members = CreateMemberWatch();
         _upgradeOrder = RolloutTopic.Upgrade.CreateWatch(time, _logger);
         _rotationPlan = RolloutTopic.Rotation.CreateWatch(time, _logger);

@@ -4,6 +4,9 @@ namespace Trireme.Cluster.Reboots;
 /// <param name="hostSide">The directory of the machine's switchboard.</param>
 public sealed class LabReboot(string hostSide)
 {
+    /// <summary>The content of a <see cref="RequestFile"/> after which the machine stays off.</summary>
+    public const string PowerOff = "off";
+
     /// <summary>Emptied at each boot. A machine that an older version powered on has none.</summary>
     public string Folder { get; } = Path.Combine(hostSide, "reboot");
 

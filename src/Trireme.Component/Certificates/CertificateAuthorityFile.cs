@@ -45,7 +45,8 @@ public sealed class CertificateAuthorityFile
     /// <param name="intermediates">What else the peer sent.</param>
     /// <param name="purpose">Object identifier of the extended key usage that it must have.</param>
     /// <param name="why">Why not.</param>
-    public bool Verify(X509Certificate2 certificate, X509Certificate2Collection? intermediates, string purpose, out string why)
+    /// <param name="at">The time at which it must have been valid; by default now.</param>
+    public bool Verify(X509Certificate2 certificate, X509Certificate2Collection? intermediates, string purpose, out string why, DateTimeOffset? at = null)
     {
         using var chain = OfflineChain.By(OfflineChain.Trusting(Current));
         if (intermediates is not null)
@@ -54,7 +55,7 @@ public sealed class CertificateAuthorityFile
         }
 
         chain.ChainPolicy.ApplicationPolicy.Add(new Oid(purpose));
-        chain.ChainPolicy.VerificationTime = _time.GetUtcNow().LocalDateTime;
+        chain.ChainPolicy.VerificationTime = (at ?? _time.GetUtcNow()).LocalDateTime;
         chain.ChainPolicy.VerificationTimeIgnored = false;
         if (chain.Build(certificate))
         {

@@ -164,7 +164,11 @@ internal sealed class NodeLifecycleController : Controller
         }
 
         var verdicts = _health.Judge();
-        if (_disruption.Update(verdicts, Time.GetTimestamp()))
+
+        // Machines that start minutes apart have not failed, and tolerations count from the end of that wait.
+        var isClusterOff = Context.Options.IsClusterOff();
+        verdicts = isClusterOff ? verdicts with { IsMassFailure = true } : verdicts;
+        if (_disruption.Update(verdicts, Time.GetTimestamp()) && !isClusterOff)
         {
             Logger.LogWarning("{State}", verdicts.IsMassFailure
                 ? "No node is healthy: assuming that nodes cannot reach the API server, and suspending pod eviction"

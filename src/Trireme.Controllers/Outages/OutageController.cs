@@ -80,11 +80,13 @@ internal sealed class OutageController : Controller
             .. _routes.Symptoms(),
             .. _warnings.Symptoms(),
         ];
+        var isClusterOff = Context.Options.IsClusterOff();
         var wanted = symptoms
             .Where(symptom => IsWanted(symptom.Subject))
             .Select(symptom =>
                 symptom with
                 {
+                    IsExpected = symptom.IsExpected || isClusterOff,
                     Cause = _warnings.Explain(symptom.Cause),
                     Dependents = [.. symptom.Dependents.Where(IsWanted)],
                 }

@@ -33,13 +33,17 @@ internal sealed class NodeShutdown(
 
     private static readonly WaitingReason s_refusal = new("NodeShutdown", "Pod was rejected as the node is shutting down.");
 
-    private static readonly WaitingReason s_end = new("Terminated", "Pod was terminated in response to imminent node shutdown.") { IsDisruption = true };
+    /// <summary>Why a pod has failed that a shutdown ended.</summary>
+    public static readonly WaitingReason Termination = new("Terminated", "Pod was terminated in response to imminent node shutdown.") { IsDisruption = true };
 
     private readonly List<Pod> _ended = [];
     private volatile bool _isShuttingDown;
 
     /// <summary>Called when the node's readiness changed.</summary>
     public Action Changed { get; set; } = () => { };
+
+    /// <summary>Whether the pods are stopped with the whole cluster. They stay bound then, and restart with the machine.</summary>
+    public Func<bool> ArePodsSuspended { get; init; } = () => false;
 
     /// <summary>How long all pods have together.</summary>
     public TimeSpan Total => options.ShutdownGracePeriods.Aggregate(TimeSpan.Zero, (sum, p) => sum + p.Grace);
@@ -57,6 +61,11 @@ internal sealed class NodeShutdown(
     /// <param name="cancellationToken">Called off: pods that were not told to end yet stay.</param>
     public async Task BeginAsync(CancellationToken cancellationToken)
     {
+        if (ArePodsSuspended())
+        {
+            return;
+        }
+
         _isShuttingDown = true;
         Changed();
         events.OfNode(options.NodeName, "Normal", "NodeShutdown", "Shutdown manager detected shutdown event");
@@ -78,7 +87,7 @@ internal sealed class NodeShutdown(
                 // A second request would run the preStop hook of a deleted pod again.
                 if (pod.Metadata.DeletionTimestamp is null)
                 {
-                    end(pod, own < grace ? own : grace, s_end);
+                    end(pod, own < grace ? own : grace, Termination);
                     _ended.Add(pod);
                 }
             }

@@ -57,6 +57,23 @@ internal sealed class VolumeManager(
         Health?.Remove(podUid);
     }
 
+    /// <summary>Unmounts the volumes of a stopped pod that depend on other machines or devices. Its files on the node stay.</summary>
+    /// <exception cref="VolumeException">One of them is still mounted.</exception>
+    public async Task SuspendAsync(Pod pod, CancellationToken cancellationToken)
+    {
+        var uid = pod.Uid();
+        Health?.Suspend(uid);
+        if (!await new SubPaths(paths).ReleaseAsync(uid))
+        {
+            throw new VolumeException("subPaths of the pod's volumes are still mounted");
+        }
+
+        await (Drivers?.TearDownAsync(uid, cancellationToken) ?? Task.CompletedTask);
+        await Nfs.TearDownAsync(uid, cancellationToken);
+        await Local.TearDownAsync(uid);
+        Health?.Remove(uid);
+    }
+
     /// <summary>Makes every volume that a container uses ready and returns where each lies on the machine.</summary>
     /// <remarks>
     /// Images (KEP-4639) are the runtime's, which mounts them into containers itself. Files that were written once stay when they

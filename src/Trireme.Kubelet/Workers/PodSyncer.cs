@@ -14,6 +14,7 @@ using Trireme.Kubelet.Objects;
 using Trireme.Kubelet.Os;
 using Trireme.Kubelet.Probes;
 using Trireme.Kubelet.Resizing;
+using Trireme.Kubelet.Shutdown;
 using Trireme.Kubelet.Status;
 using Trireme.Kubelet.Volumes;
 using Trireme.Primitives;
@@ -72,6 +73,8 @@ internal sealed class PodSyncer(
 
     public ConnectionDrain? Drain { get; init; }
 
+    public PodSuspension? Suspension { get; set; }
+
     /// <summary>Whether the runtime has the pause image.</summary>
     public Func<bool> HasSandboxImage { get; set; } = () => true;
 
@@ -104,6 +107,11 @@ internal sealed class PodSyncer(
         if (failure is not null || status.Phase is PodPhase.Failed or PodPhase.Succeeded || HasEnded(pod, current))
         {
             return new SyncOutcome(IsTerminal: true);
+        }
+
+        if (Suspension?.GraceOf(pod) is { } graceLeft)
+        {
+            return await SuspendAsync(pod, current, status, graceLeft, cancellationToken);
         }
 
         if (volumes.LostOf(pod.Uid()) is [var first, ..] lost)
@@ -239,6 +247,36 @@ internal sealed class PodSyncer(
         }
 
         return new SyncOutcome(status.Phase is PodPhase.Failed or PodPhase.Succeeded, inInit ? Earlier(retry, InitPeriod(pod, current)) : retry);
+    }
+
+    private async Task<SyncOutcome> SuspendAsync(Pod pod, PodRuntimeStatus current, PodStatus status, TimeSpan grace, CancellationToken cancellationToken)
+    {
+        if (current.HasRunningContainers)
+        {
+            events.Event(pod, "Normal", "ClusterShutdown", "Stopping the pod, because the cluster is shutting down");
+            if (pod.RestartPolicyOrDefault() != RestartPolicy.Always)
+            {
+                // A clean exit on SIGTERM would count as the success of its work.
+                Suspension!.Fail(pod, grace);
+                return new SyncOutcome(false);
+            }
+
+            statuses.Set(pod, PodStatusGenerator.AsUnready(status, time.GetUtcNow()));
+            await runtime.KillPodAsync(pod, current, grace, cancellationToken);
+            SetStatus(pod, await ReadAsync(pod, cancellationToken), null, couldHaveRunning: true);
+        }
+
+        try
+        {
+            await volumes.SuspendAsync(pod, cancellationToken);
+            Suspension!.MarkStopped(pod);
+            return new SyncOutcome(false);
+        }
+        catch (Exception e) when (e is VolumeException or IOException)
+        {
+            events.Event(pod, "Warning", "FailedUnmount", e.Message);
+            return new SyncOutcome(false, TimeSpan.FromSeconds(1));
+        }
     }
 
     /// <summary>1 show that the pod goes, 2 stop its containers, 3 make sure that none runs, 4 show their end.</summary>

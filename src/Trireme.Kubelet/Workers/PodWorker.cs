@@ -133,6 +133,24 @@ internal sealed class PodWorker
         }
     }
 
+    /// <summary>Gives up a sync that may be waiting for a pull or a hook. A terminating pod gets at most the grace period.</summary>
+    public void Interrupt(TimeSpan? grace)
+    {
+        lock (_lock)
+        {
+            if (_state == PodWorkState.Syncing)
+            {
+                _step?.Cancel();
+            }
+            else if (_state == PodWorkState.Terminating && grace is { } limit)
+            {
+                TerminateLocked(limit, null, again: false);
+            }
+
+            WakeLocked();
+        }
+    }
+
     /// <summary>Ends the task of a finished pod.</summary>
     public void Retire() => _stop.Cancel();
 

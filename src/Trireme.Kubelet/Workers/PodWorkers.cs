@@ -75,6 +75,15 @@ internal sealed class PodWorkers(IPodSyncer syncer, TimeProvider time, TimeSpan 
         }
     }
 
+    /// <inheritdoc cref="PodWorker.Interrupt"/>
+    public void Interrupt(string uid, TimeSpan? grace)
+    {
+        lock (_lock)
+        {
+            _workers.GetValueOrDefault(uid)?.Interrupt(grace);
+        }
+    }
+
     /// <summary>Where the pod is; null when it has no worker.</summary>
     public PodWorkState? StateOf(string uid)
     {

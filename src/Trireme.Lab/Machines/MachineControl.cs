@@ -414,7 +414,7 @@ public sealed class MachineControl(LabStore store, LabSpec lab, LabMachine machi
             # As systemd does: stop the service, within two minutes. The lab does the rest from outside.
             case "$stat" in *") "*" 0 $since "*) kill -TERM "$id" ;; *) id=none ;; esac
             i=0; while [ -e "/proc/$id/exe" ] && [ $((i+=1)) -le 480 ]; do sleep 0.25 & wait $!; done
-            {Watchdog.RebootScript}
+            if [ -s "{Reboot.RequestFile}" ]; then {Watchdog.PowerOffScript}; else {Watchdog.RebootScript}; fi
             sleep 60 & wait $!
             continue
           fi

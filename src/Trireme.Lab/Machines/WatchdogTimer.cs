@@ -28,6 +28,9 @@ internal sealed class WatchdogTimer(string hostSide)
     /// <summary>Shell line with which PID 1 has the machine powered off and on.</summary>
     public string RebootScript => $"""echo reboot > "{_pipe}" """;
 
+    /// <summary>Shell line with which PID 1 has the machine powered off.</summary>
+    public string PowerOffScript => $"""echo off > "{_pipe}" """;
+
     /// <summary>Shell line that comes before the start of the machine.</summary>
     public string OpenPipeScript => $"""rm -f "{_pipe}"; mkfifo -m 600 "{_pipe}"; exec 9<> "{_pipe}" """;
 
@@ -45,7 +48,7 @@ internal sealed class WatchdogTimer(string hostSide)
             seconds=0
             while :; do
               while [ "$seconds" = 0 ]; do read -r seconds || exit 0; done
-              [ "$seconds" != reboot ] || break
+              case "$seconds" in reboot | off) break ;; esac
               seconds=$(timeout --foreground "$seconds" /bin/sh -c 'read -r line && echo "$line"') || break
             done
             # The pipe has closed, the time is up or the machine reboots. In the first case it no longer runs.
@@ -54,11 +57,14 @@ internal sealed class WatchdogTimer(string hostSide)
             {
               flock 8
               running "$1" || exit 0
-              echo $$ > "{{_resetFile}}"
+              [ "$seconds" = off ] || echo $$ > "{{_resetFile}}"
               {{disconnect}}
               {{powerCut}}
             } 8< "{{lockFile}}" || exit 1
-            if [ "$seconds" = reboot ]; then
+            if [ "$seconds" = off ]; then
+              echo "$(date -u +%FT%TZ) the machine powered itself off"
+              exit 0
+            elif [ "$seconds" = reboot ]; then
               echo "$(date -u +%FT%TZ) the machine shut down to reboot"
               sleep {{RebootSeconds}}
             else

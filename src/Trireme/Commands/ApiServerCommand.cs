@@ -240,6 +240,7 @@ internal static class ApiServerCommand
             TlsCertificateFile = result.GetValue(s_tlsCertFile) ?? throw new UsageException("--tls-cert-file is missing"),
             TlsPrivateKeyFile = result.GetValue(s_tlsKeyFile) ?? throw new UsageException("--tls-private-key-file is missing"),
             ClientCaFile = result.GetValue(s_clientCaFile),
+            NodeOffSince = node => Cluster.Disruptions.PauseMarker.ShutdownForComponent()?.OffSince(node),
             TokenAuthFile = result.GetValue(s_tokenAuthFile),
             AuthenticationConfigFile = result.GetValue(s_authenticationConfig),
             TokenWebhook = WebhookFlags.Tokens(result),

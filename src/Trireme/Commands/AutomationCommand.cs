@@ -14,6 +14,15 @@ internal static class AutomationCommand
     public static Command Create() =>
         new("automation", "Pause or resume rollouts, automatic repairs and fencing") { Pause(), Resume() };
 
+    /// <exception cref="PhaseException">The target has no etcd member of Trireme's.</exception>
+    public static (MachineDirectory Directory, MachineConfig Config) RequireEtcd(Target target) =>
+        target.Directory is { } directory && MachineConfig.TryLoad(directory) is { HoldsStore: true } config
+            ? (directory, config)
+            : throw new PhaseException(
+                "This command needs access to an etcd that Trireme manages: "
+                    + "run it on a server with --data-dir, or name a lab with --name"
+            );
+
     private static Command Pause()
     {
         var flags = new TargetFlags();
@@ -64,17 +73,7 @@ internal static class AutomationCommand
         CancellationToken cancellationToken
     )
     {
-        if (
-            target.Directory is not { } directory
-            || MachineConfig.TryLoad(directory) is not { HoldsStore: true } config
-        )
-        {
-            throw new PhaseException(
-                "This command needs access to an etcd that Trireme manages: "
-                    + "run it on a server with --data-dir, or name a lab with --name"
-            );
-        }
-
+        var (directory, config) = RequireEtcd(target);
         try
         {
             return await new Automation(directory, config, TimeProvider.System).SetPauseAsync(pause, cancellationToken);

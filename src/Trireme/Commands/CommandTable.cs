@@ -54,6 +54,7 @@ internal static class CommandTable
             SupportBundleCommand.Create(),
             UpgradeCommand.Create(),
             RebootCommand.Create(),
+            ShutdownCommand.Create(),
             RolloutCommand.Create(),
             CertsCommand.Create(),
             SecretsEncryptCommand.Create(),

@@ -183,6 +183,7 @@ internal static class ControllerManagerCommand
         ClusterSigningDuration = result.GetValue(s_signingDuration),
         NodeMonitorGracePeriod = result.GetValue(s_nodeGrace),
         IsAutomationPaused = PauseMarker.IsSetForComponent,
+        IsClusterOff = () => PauseMarker.ShutdownForComponent() is not null,
         RecordsOutages = true,
         NodeMonitorPeriod = result.GetValue(s_nodePeriod),
         TerminatedPodGcThreshold = result.GetValue(s_podGcThreshold),

@@ -44,6 +44,7 @@ internal static class Interruption
         "preflight",
         "reboot",
         "rollout",
+        "shutdown",
         "status",
         "why",
         "cluster export",

@@ -215,6 +215,9 @@ internal static class KubeletCommand
             FencingDirectory = Environment.GetEnvironmentVariable(MachineComponents.FencingDirectoryVariable) is { Length: > 0 } fencing ? fencing : null,
             CephMonitors = new KnownMonitors(Environment.GetEnvironmentVariable(KnownMonitors.DirectoryVariable)).Read,
             IsAutomationPaused = PauseMarker.IsSetForComponent,
+            FindStopOrder = () => PauseMarker.ShutdownForComponent() is { } order && order.Stops(Component.Fencing.BootClock.ReadBootId())
+                ? new(order.Id, order.PodTime, ShutdownOrder.StoppedAnnotation)
+                : null,
             ImageMirror = parsed.GetValue(s_imageMirror) is { Length: > 0 } data ? MirrorOf(new(Path.GetFullPath(data))) : null,
             RegistryCredentialsFile = Environment.GetEnvironmentVariable(RegistryFiles.CredentialsVariable),
             CredentialProviderConfigFile = parsed.GetValue(s_providerConfig),

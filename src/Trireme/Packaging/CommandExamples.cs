@@ -50,6 +50,7 @@ internal static class CommandExamples
         new("Follow a failover as it happens", "trireme status --watch"),
         new("Check another cluster from a script", "trireme status --kubeconfig admin.conf -o json"),
         new("Preview a rolling reboot", "trireme reboot --all --dry-run"),
+        new("Power off the cluster within three minutes", "trireme shutdown --all --timeout 3m"),
         new("Drain and reboot two machines, one at a time", "trireme reboot server-2 worker-1"),
         new("See which machine is next, and what it waits for", "trireme rollout status"),
         new("Stop before the next machine", "trireme rollout cancel"),

@@ -225,7 +225,7 @@ internal static class NameTable
             chaos-pod cluster-id container.image-volumes container.resources contest cordoned-for disabled- drain
             drill-seconds fallback-for fencing fencing-sequence fencing-servers former-certificate
             gateway-annotations gateway-labels holder-version ingress-class last-drill last-sample machine
-            machine-id mounts never no-image own-address preferred-holder prefetch-for probe program
+            machine-id mounts never no-image own-address pods-stopped preferred-holder prefetch-for probe program
             rebalance-replaces rebalance-targets recycled-claim replaced-by restored restored-from revoked-pods samples
             self-fencing servers settings simulated step storage storage-agent storage-class storage-report store
             traffic turn unreachable-peers volume waited-for-predecessor

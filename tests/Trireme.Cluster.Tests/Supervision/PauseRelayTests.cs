@@ -18,17 +18,30 @@ public sealed class PauseRelayTests
         var time = new FakeTimeProvider();
         var worker = new MachineDirectory(temporary.Path);
         AutomationStatus? state = new(new("maintenance", time.GetUtcNow()), null, [], []);
+        var stored = state.Paused;
         var reads = 0;
         var running = Task.WhenAll(
-            new PauseRelay(api, time, NullLogger.Instance).PublishAsync(Read, stop.Token),
-            new PauseRelay(api, time, NullLogger.Instance).FollowAsync(worker, stop.Token)
+            new PauseRelay(api, time, NullLogger.Instance).PublishAsync(
+                Read,
+                _ => Task.FromResult(stored),
+                new(time),
+                stop.Token
+            ),
+            new PauseRelay(api, time, NullLogger.Instance).FollowAsync(worker, new(time), stop.Token)
         );
 
         await AwaitAsync(() => PauseMarker.IsSet(worker), "the worker is paused");
         (state, reads) = (null, 0);
         await AwaitAsync(() => reads > 10, "several rounds have passed");
         Assert.DoesNotContain(api.Requests, request => request.Verb == "delete");
+
+        // A server that lags neither deletes the pause nor publishes its own view.
+        stored = stored! with { Shutdown = new("order-1", default, 60, 60, []) };
         state = new(null, null, [], []);
+        await AwaitAsync(() => PauseMarker.ShutdownIn(worker)?.Id == "order-1", "the worker has the order");
+        Assert.DoesNotContain(api.Requests, request => request.Verb == "delete");
+
+        stored = null;
         await AwaitAsync(() => !PauseMarker.IsSet(worker), "the worker has resumed");
         await stop.CancelAsync();
         await running;

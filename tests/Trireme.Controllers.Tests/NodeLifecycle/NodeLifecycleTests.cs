@@ -34,6 +34,30 @@ public sealed class NodeLifecycleTests
     }
 
     [Fact]
+    public async Task A_toleration_begins_when_a_cluster_that_was_turned_off_stops_waiting_for_its_machines()
+    {
+        var isOff = false;
+        await using var harness = new ControllerHarness(new ControllerManagerOptions { IsClusterOff = () => isOff });
+        var pod = Objects.Pod("p", "10.0.0.9", node: "n1");
+        pod.Spec!.Tolerations = [new Toleration { Key = "node.kubernetes.io/unreachable", Operator = "Exists", Effect = "NoExecute", TolerationSeconds = 10 }];
+        harness.Api.Seed(pod);
+        Array.ForEach(["n1", "n2", "n3"], node => harness.Api.Seed(Objects.Node(node)));
+        await TakeOverAsync(harness);
+        isOff = true;
+        var alive = Heartbeats(harness, "n2", "n3");
+        var start = harness.Time.GetUtcNow();
+
+        await harness.UntilAsync(() => alive() && harness.Time.GetUtcNow() >= start.AddSeconds(60), s_step);
+        Assert.False(IsEvicted());
+
+        (isOff, start) = (false, harness.Time.GetUtcNow());
+        await harness.UntilAsync(() => alive() && IsEvicted(), s_step);
+        Assert.True(harness.Time.GetUtcNow() >= start.AddSeconds(10));
+
+        bool IsEvicted() => harness.Api.Peek<Pod>(Objects.Ns, "p")?.Metadata.DeletionTimestamp is not null;
+    }
+
+    [Fact]
     public async Task A_pod_that_a_lost_node_never_acknowledged_goes_at_once()
     {
         await using var harness = await StartAsync("n1", "n2", "n3");

@@ -1,0 +1,99 @@
+using Microsoft.Extensions.Logging.Abstractions;
+using Trireme.Api.Models.Core.V1;
+using Trireme.Kubelet.Shutdown;
+using Trireme.Kubelet.Tests.Workers;
+
+namespace Trireme.Kubelet.Tests.Shutdown;
+
+public sealed class PodSuspensionTests : IAsyncDisposable
+{
+    private readonly SyncerRig _rig = new();
+    private readonly Pod _pod = Pods.Make("main");
+    private readonly List<Pod> _pods = [];
+    private readonly List<TimeSpan> _failed = [];
+    private readonly PodSuspension _suspension;
+    private PodStopOrder? _order;
+
+    public PodSuspensionTests()
+    {
+        _pods.Add(_pod);
+        _rig.Api.Seed(new Node { Metadata = new() { Name = "node-1" } });
+        var options = new KubeletOptions { NodeName = "node-1", FindStopOrder = () => _order };
+        _rig.Syncer.Suspension = _suspension = new(options, _rig.Api, _rig.Time, NullLogger.Instance)
+        {
+            Pods = () => _pods,
+            HasListedPods = () => true,
+            Interrupt = (_, _) => { },
+            Fail = (_, grace) => _failed.Add(grace),
+        };
+    }
+
+    private string Report =>
+        _rig.Api.Peek<Node>(null, "node-1")!.Metadata.Annotations?.GetValueOrDefault("stopped") ?? "";
+
+    public ValueTask DisposeAsync() => _rig.DisposeAsync();
+
+    [Fact]
+    public async Task A_pod_stops_in_place_and_starts_again_when_the_order_ends()
+    {
+        await _rig.SyncAsync(_pod);
+        await OrderAsync();
+        Assert.Equal("", Report);
+
+        await _rig.SyncAsync(_pod);
+        await _rig.SyncAsync(_pod);
+        await StepAsync();
+        Assert.Equal(("order-1", PodPhase.Running, false), (Report, _rig.Status.Phase, _rig.Main.Ready));
+        Assert.Single(_rig.Cri.Calls, "StartContainer main");
+
+        _order = null;
+        await StepAsync();
+        await _rig.SyncAsync(_pod);
+        Assert.True(_rig.Main.Ready);
+    }
+
+    [Fact]
+    public async Task A_pod_that_runs_to_completion_is_failed_within_the_orders_time()
+    {
+        (_pod.Spec!.RestartPolicy, _pod.Spec.TerminationGracePeriodSeconds) = (RestartPolicy.OnFailure, 3600);
+        await _rig.SyncAsync(_pod);
+        await OrderAsync();
+
+        await _rig.SyncAsync(_pod);
+        await StepAsync();
+
+        Assert.Equal([TimeSpan.FromSeconds(96)], _failed);
+        Assert.Equal("", Report);
+    }
+
+    [Theory]
+    [InlineData(2_000_001_000, null, false, true)]
+    [InlineData(0, "Bidirectional", false, true)]
+    [InlineData(2_000_001_000, null, true, false)]
+    public async Task Drivers_keep_running_unless_they_have_a_claim(
+        int priority,
+        string? propagation,
+        bool hasClaim,
+        bool keepsRunning
+    )
+    {
+        _pod.Spec!.Priority = priority;
+        _pod.Spec.Containers![0].VolumeMounts = [new() { Name = "v", MountPropagation = propagation }];
+        _pod.Spec.Volumes =
+        [
+            new() { Name = "v", PersistentVolumeClaim = hasClaim ? new() { ClaimName = "data" } : null },
+        ];
+
+        await OrderAsync();
+
+        Assert.Equal((keepsRunning, keepsRunning), (_suspension.GraceOf(_pod) is null, Report == "order-1"));
+    }
+
+    private Task OrderAsync()
+    {
+        _order = new("order-1", TimeSpan.FromSeconds(100), "stopped");
+        return StepAsync();
+    }
+
+    private Task StepAsync() => _suspension.StepAsync(TestContext.Current.CancellationToken);
+}
