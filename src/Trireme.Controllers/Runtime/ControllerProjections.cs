@@ -26,7 +26,7 @@ internal static class ControllerProjections
               }
             }
             spec{
-              nodeName hostname subdomain hostNetwork nodeSelector affinity tolerations restartPolicy overhead schedulerName resourceClaims
+              nodeName hostname subdomain hostNetwork nodeSelector affinity tolerations restartPolicy priority overhead schedulerName resourceClaims
               resources{requests}
               containers[]{name ports restartPolicy resources{requests}}
               initContainers[]{name ports restartPolicy resources{requests}}

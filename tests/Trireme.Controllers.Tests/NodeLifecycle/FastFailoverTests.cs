@@ -50,6 +50,24 @@ public sealed class FastFailoverTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task The_important_pod_of_a_full_node_is_evicted_before_the_others()
+    {
+        for (var index = 0; index < 20; index++)
+        {
+            Deploy($"web-{index}", pod: pod => pod.Spec!.Priority = index == 10 ? 1000 : 0);
+        }
+
+        await FailAsync();
+        await ReconcileNodeAsync();
+        await ReconcilePodsAsync();
+        Assert.Equal(["web-10"], Evicted);
+
+        _harness.Time.Advance(TimeSpan.FromSeconds(3));
+        await ReconcilePodsAsync();
+        Assert.Equal(20, Evicted.Count);
+    }
+
+    [Fact]
     public async Task Only_stateless_pods_with_the_default_toleration_and_another_node_are_evicted()
     {
         Deploy("stateless");
