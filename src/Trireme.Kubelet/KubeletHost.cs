@@ -185,8 +185,8 @@ public static class KubeletHost
         };
         var directories = new LocalVolumeDirectories(paths.LocalVolumes, diskBudget);
         var localVolumes = new LocalVolumeProvisioner(
-            options.NodeName, directories, persistent, client, informers, events, time, loggers.CreateLogger<LocalVolumeProvisioner>(),
-            path => DiskUsage.AllocatedIn(path, time.GetUtcNow()).Bytes);
+            options.NodeName, directories, persistent, client, informers, events, time, loggers.CreateLogger<LocalVolumeProvisioner>(), AllocatedIn);
+        long AllocatedIn(string path) => DiskUsage.AllocatedIn(path, time.GetUtcNow()).Bytes;
         var statuses = new StatusManager(client, checkpoints, time, loggers.CreateLogger<StatusManager>());
         var allocations = new Allocations(store, loggers.CreateLogger<Allocations>());
         var admission = new PodAdmission(node.NewNode(), allocatable, new Sysctls(options.AllowedUnsafeSysctls), new AppArmor(), client, statuses, allocations)
@@ -279,6 +279,7 @@ public static class KubeletHost
             Pods = () => [.. pods.Pods.Where(p => !HasStopped(p.Uid()))],
             HasListedPods = () => pods.ApiSeen,
             Interrupt = workers.Interrupt,
+            Wake = workers.Wake,
             Fail = (pod, grace) => workers.Kill(pod, grace, NodeShutdown.Termination, removed: false),
         };
         var shutdown = new NodeShutdown(
@@ -410,9 +411,9 @@ public static class KubeletHost
             quiescer.RecoverAsync,
             new LocalVolumeExpansion(volumes.Local, paths, client, events, time, log)
             {
-                Directories = new(directories, persistent, localVolumes.CapacityOf, time),
+                Directories = new(directories, persistent, localVolumes.CapacityOf, AllocatedIn),
             }.RunAsync,
-            new DiskForecast(directories, problem => reporter.Set(Api.NodeProblems.DiskFilling, problem), time).RunAsync,
+            new DiskForecast(diskBudget, paths.Root, problem => reporter.Set(Api.NodeProblems.DiskFilling, problem), time).RunAsync,
             plugins.RunAsync,
             stop => devices.RunAsync(() => pods.Pods.Where(pod => !pods.HasEnded(pod.Uid())), stop),
             csi.RunAsync,

@@ -38,5 +38,16 @@ public class DrainTests(LabFixture lab, ITestOutputHelper output)
         }
     }
 
+    [Fact]
+    public async Task Every_machine_would_follow_a_shutdown()
+    {
+        await LabFaults.WholeAsync();
+        await LabFixture.EventuallyAsync("the plan has all servers and no warning", LabFaults.Deadline, async () =>
+        {
+            var plan = await Shell.TryAsync(Repository.Program, ["shutdown", "--all", "--dry-run", "--name", LabFixture.Name]);
+            return (plan is { ExitCode: 0, Errors: "" } && LabFaults.Servers.All(plan.Output.Contains), plan.Output + plan.Errors);
+        });
+    }
+
     private Task<string> AwaitDnsAsync() => lab.AskAsync(["-n", "kube-system", "rollout", "status", "deployment/coredns", "--timeout=120s"]);
 }

@@ -1,12 +1,11 @@
 using Trireme.Api;
 using Trireme.Component.Lifetime;
-using Trireme.Kubelet.Volumes;
 using Trireme.Primitives;
 
 namespace Trireme.Kubelet.Disk;
 
 /// <summary>Warns days before pods are evicted for disk space. What the budget can delete counts as free.</summary>
-internal sealed class DiskForecast(LocalVolumeDirectories disk, Action<NodeProblem?> report, TimeProvider time)
+internal sealed class DiskForecast(DiskBudget budget, string directory, Action<NodeProblem?> report, TimeProvider time)
 {
     private static readonly NodeProblem s_filling = new(
         NodeProblems.DiskFilling,
@@ -26,8 +25,11 @@ internal sealed class DiskForecast(LocalVolumeDirectories disk, Action<NodeProbl
     {
         try
         {
-            var available = Math.Max(0, await disk.ObtainableBytesAsync(cancellationToken));
-            report(_trend.Observe(disk.TotalBytes - available, available) ? s_filling : null);
+            var available = Math.Max(
+                0,
+                await budget.ObtainableBytesAsync(DiskUse.Workloads, directory, cancellationToken)
+            );
+            report(_trend.Observe(budget.SpaceOf(directory).Total - available, available) ? s_filling : null);
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {

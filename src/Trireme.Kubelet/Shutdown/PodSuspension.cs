@@ -29,7 +29,9 @@ internal sealed class PodSuspension(KubeletOptions options, IApiClient client, T
     public required Func<bool> HasListedPods { get; init; }
 
     /// <summary>Makes the pod with a UID start its sync again, and limits its grace period if it is terminating.</summary>
-    public required Action<string, TimeSpan?> Interrupt { get; init; }
+    public required Action<string, TimeSpan> Interrupt { get; init; }
+
+    public required Action<string> Wake { get; init; }
 
     /// <summary>Ends a pod as failed within a time, so that its controller replaces it.</summary>
     public required Action<Pod, TimeSpan> Fail { get; init; }
@@ -65,9 +67,17 @@ internal sealed class PodSuspension(KubeletOptions options, IApiClient client, T
                 "{Message}",
                 order is null ? "Starting the pods again" : "Stopping all pods, because the cluster is shutting down"
             );
-            foreach (var pod in Pods().Where(pod => !IsInfrastructure(pod)))
+            foreach (var pod in Pods())
             {
-                Interrupt(pod.Uid(), GraceOf(pod));
+                // A container that has had its SIGTERM may be half stopped, so a cancellation lets it finish and restart.
+                if (GraceOf(pod) is { } grace)
+                {
+                    Interrupt(pod.Uid(), grace);
+                }
+                else
+                {
+                    Wake(pod.Uid());
+                }
             }
         }
 

@@ -8,15 +8,10 @@ namespace Trireme.Kubelet.Volumes;
 /// <param name="budget">Shares their disk.</param>
 internal sealed class LocalVolumeDirectories(string parent, DiskBudget budget)
 {
-    public long TotalBytes => budget.SpaceOf(EnsureParent()).Total;
-
     public string PathOf(string volume) => Path.Combine(parent, volume);
 
     /// <inheritdoc cref="DiskBudget.SpareBytes"/>
     public long SpareBytes(DiskUse use) => budget.SpareBytes(use, EnsureParent());
-
-    /// <summary>An estimate of what volumes could still take, with the space of all that is less important.</summary>
-    public Task<long> ObtainableBytesAsync(CancellationToken cancellationToken) => budget.ObtainableBytesAsync(DiskUse.Workloads, EnsureParent(), cancellationToken);
 
     /// <summary>What a use could take. If that is less than the size, the size does not fit.</summary>
     public async Task<long> ConfirmRoomAsync(DiskUse use, long bytes, CancellationToken cancellationToken) =>

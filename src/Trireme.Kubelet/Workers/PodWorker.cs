@@ -134,7 +134,7 @@ internal sealed class PodWorker
     }
 
     /// <summary>Gives up a sync that may be waiting for a pull or a hook. A terminating pod gets at most the grace period.</summary>
-    public void Interrupt(TimeSpan? grace)
+    public void Interrupt(TimeSpan grace)
     {
         lock (_lock)
         {
@@ -142,9 +142,9 @@ internal sealed class PodWorker
             {
                 _step?.Cancel();
             }
-            else if (_state == PodWorkState.Terminating && grace is { } limit)
+            else if (_state == PodWorkState.Terminating)
             {
-                TerminateLocked(limit, null, again: false);
+                TerminateLocked(grace, null, again: false);
             }
 
             WakeLocked();

@@ -76,7 +76,7 @@ internal sealed class PodWorkers(IPodSyncer syncer, TimeProvider time, TimeSpan 
     }
 
     /// <inheritdoc cref="PodWorker.Interrupt"/>
-    public void Interrupt(string uid, TimeSpan? grace)
+    public void Interrupt(string uid, TimeSpan grace)
     {
         lock (_lock)
         {

@@ -152,7 +152,7 @@ public sealed class DiskBudgetTests : IDisposable
     {
         var images = Hold(DiskUse.UnusedImages, 0);
         NodeProblem? reported = null;
-        var forecast = new DiskForecast(new(_directory["volumes"], _budget), problem => reported = problem, _time);
+        var forecast = new DiskForecast(_budget, _directory.Path, problem => reported = problem, _time);
         for (var hour = 0; hour < 48; hour++)
         {
             var grown = 4 * hour;

@@ -13,6 +13,7 @@ public sealed class PodSuspensionTests : IAsyncDisposable
     private readonly List<TimeSpan> _failed = [];
     private readonly PodSuspension _suspension;
     private PodStopOrder? _order;
+    private int _interruptions;
 
     public PodSuspensionTests()
     {
@@ -23,7 +24,8 @@ public sealed class PodSuspensionTests : IAsyncDisposable
         {
             Pods = () => _pods,
             HasListedPods = () => true,
-            Interrupt = (_, _) => { },
+            Interrupt = (_, _) => _interruptions++,
+            Wake = _ => { },
             Fail = (_, grace) => _failed.Add(grace),
         };
     }
@@ -49,7 +51,7 @@ public sealed class PodSuspensionTests : IAsyncDisposable
         _order = null;
         await StepAsync();
         await _rig.SyncAsync(_pod);
-        Assert.True(_rig.Main.Ready);
+        Assert.Equal((true, 1), (_rig.Main.Ready, _interruptions));
     }
 
     [Fact]

@@ -65,7 +65,7 @@ public sealed class ProvisionedVolumeSizeTests : IEventRecorder, IAsyncLifetime
                 new(_paths.LocalVolumes, budget),
                 _volumes,
                 _ => Volume.Spec!.Capacity!["storage"],
-                _time
+                _ => 0
             ),
         };
         await expansion.ExpandAllAsync(Token);

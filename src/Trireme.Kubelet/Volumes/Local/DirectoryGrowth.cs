@@ -1,6 +1,5 @@
 using Trireme.Api;
 using Trireme.Kubelet.Disk;
-using Trireme.Kubelet.Eviction;
 using Trireme.Primitives;
 
 namespace Trireme.Kubelet.Volumes.Local;
@@ -9,12 +8,12 @@ namespace Trireme.Kubelet.Volumes.Local;
 /// <param name="directories">Their disk.</param>
 /// <param name="volumes">Knows each volume's size for evictions and metrics.</param>
 /// <param name="capacityOf">The capacity that a PersistentVolume has now, from a watch.</param>
-/// <param name="time">Clock.</param>
+/// <param name="sizeOf">Measures a directory.</param>
 internal sealed class DirectoryGrowth(
     LocalVolumeDirectories directories,
     PersistentVolumes volumes,
     Func<string, Quantity?> capacityOf,
-    TimeProvider time
+    Func<string, long> sizeOf
 )
 {
     // The size in the status of each mounted volume's claim. An expansion begins with a larger PersistentVolume.
@@ -46,7 +45,7 @@ internal sealed class DirectoryGrowth(
     /// <exception cref="VolumeException">The disk could not hold the volume at that size.</exception>
     public async Task RequireRoomAsync(string path, Quantity size, CancellationToken cancellationToken)
     {
-        var used = await BlockingCall.RunAsync(() => DiskUsage.AllocatedIn(path, time.GetUtcNow()).Bytes);
+        var used = await BlockingCall.RunAsync(() => sizeOf(path));
         var obtainable = await directories.ConfirmRoomAsync(
             DiskUse.Workloads,
             size.LongValue - used,
