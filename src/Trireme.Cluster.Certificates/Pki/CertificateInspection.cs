@@ -28,13 +28,15 @@ public enum CertificateState
 public static class CertificateInspection
 {
     /// <summary>Whether less than a third of the certificate's life is left, or it has not begun: it was made while the clock was wrong.</summary>
-    public static bool IsExpiring(X509Certificate2 certificate, DateTimeOffset now)
+    public static bool IsExpiring(X509Certificate2 certificate, DateTimeOffset now) =>
+        IsExpiring(certificate.NotBefore, certificate.NotAfter, now);
+
+    internal static bool IsExpiring(DateTimeOffset start, DateTimeOffset end, DateTimeOffset now)
     {
-        var end = new DateTimeOffset(certificate.NotAfter);
-        var life = end - new DateTimeOffset(certificate.NotBefore);
+        var life = end - start;
 
         // A renewed certificate also covers its predecessor's time, which must not make it due earlier.
-        return (end - now < life / 3 && end - now < CertificateSpec.DefaultLifetime / 3) || now < certificate.NotBefore;
+        return (end - now < life / 3 && end - now < CertificateSpec.DefaultLifetime / 3) || now < start;
     }
 
     /// <summary>Compares a key pair with what it should be.</summary>

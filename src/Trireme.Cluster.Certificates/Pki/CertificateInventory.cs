@@ -49,6 +49,10 @@ public sealed record CertificateEntry(
     /// <summary>Nobody replaces an authority by himself, and kubeconfigs in the field have to follow: that needs its time.</summary>
     public static readonly TimeSpan AuthorityAlarm = TimeSpan.FromDays(365);
 
+    /// <summary>Whether it is renewed automatically, and the time for that has come.</summary>
+    public bool IsDue(DateTimeOffset now) =>
+        !Authority && Begins is { } begins && Ends is { } ends && CertificateInspection.IsExpiring(begins, ends, now);
+
     /// <summary>What an end means now.</summary>
     public static CertificateHealth Judge(DateTimeOffset ends, bool authority, DateTimeOffset now) =>
         ends <= now ? CertificateHealth.Expired : ends - now < (authority ? AuthorityAlarm : LeafAlarm) ? CertificateHealth.EndsSoon : CertificateHealth.Ok;

@@ -8,11 +8,10 @@ namespace Trireme.Cluster.Supervision;
 /// <summary>Renews the machine's certificates when a third of their life is left, see <see cref="CertificateRenewal"/>. Components read the new files by themselves.</summary>
 internal sealed class CertificateRotation(MachineDirectory directory, Func<MachineConfig> config, TimeProvider time, ILogger logger)
 {
-    // Certificates live for a year: an hour more or less is nothing, and a failed attempt has months to be repeated in.
-    private static readonly TimeSpan s_interval = TimeSpan.FromHours(1);
+    // A certificate may last only minutes, or have been made while the clock was wrong.
+    private static readonly TimeSpan s_interval = TimeSpan.FromMinutes(1);
 
-    // What was made while a server's clock was wrong keeps it from the others: it must not wait for an hour.
-    private static readonly TimeSpan s_serverInterval = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan s_maxRetry = TimeSpan.FromHours(1);
 
     // A machine that was off for long may have little time left, and a cluster that does not answer yet will soon.
     private static readonly TimeSpan s_firstRetry = TimeSpan.FromMinutes(1);
@@ -21,7 +20,7 @@ internal sealed class CertificateRotation(MachineDirectory directory, Func<Machi
 
     private static readonly TimeSpan s_clockInterval = TimeSpan.FromSeconds(2);
 
-    private readonly ChangeGate _changes = new(s_interval / 2, time);
+    private readonly ChangeGate _changes = new(s_maxRetry / 2, time);
 
     public async Task RunAsync(CancellationToken cancellationToken)
     {
@@ -29,7 +28,7 @@ internal sealed class CertificateRotation(MachineDirectory directory, Func<Machi
         var retry = s_firstRetry;
         while (true)
         {
-            var interval = config().SignsItself ? s_serverInterval : s_interval;
+            var interval = s_interval;
             var isClockWrong = IsClockWrong();
             try
             {
@@ -39,8 +38,8 @@ internal sealed class CertificateRotation(MachineDirectory directory, Func<Machi
             catch (Exception e) when ((e is OperationCanceledException && !cancellationToken.IsCancellationRequested) || ExpectedFailure.Is(e))
             {
                 // An expired certificate is accepted only until the cluster has started.
-                interval = PauseMarker.ShutdownIn(directory) is null ? retry : s_startRetry;
-                retry = retry * 2 < s_interval ? retry * 2 : s_interval;
+                interval = PauseMarker.ShutdownIn(directory) is null ? BeforeExpiry(retry) : s_startRetry;
+                retry = retry * 2 < s_maxRetry ? retry * 2 : s_maxRetry;
                 logger.LogWarning("Certificate renewal failed, retrying in {Interval}: {Reason}", interval, e.Message);
             }
 
@@ -54,7 +53,7 @@ internal sealed class CertificateRotation(MachineDirectory directory, Func<Machi
         var now = time.GetUtcNow();
         var entries = CertificateInventory.Read(directory, current, now).Entries;
         var paths = entries.Select(e => Path.Combine(directory.Pki, e.Name)).SelectMany(path => (string[])[path + ".crt", path + ".key"]);
-        var files = entries.All(e => e.Begins <= now && now < e.Ends) ? FileStamp.Of(paths) : null;
+        var files = entries.All(e => e.Begins <= now && now < e.Ends && !e.IsDue(now)) ? FileStamp.Of(paths) : null;
         var renewal = new CertificateRenewal(directory, current, time, logger);
         if (!_changes.IsUnchanged(files, renewal.Subjects, now.Date))
         {
@@ -65,6 +64,14 @@ internal sealed class CertificateRotation(MachineDirectory directory, Func<Machi
         {
             ComponentKubeconfigs.Write(directory, current);
         }
+    }
+
+    // Several attempts must fit in before the first certificate ends, because afterwards a worker needs a token.
+    private TimeSpan BeforeExpiry(TimeSpan retry)
+    {
+        var now = time.GetUtcNow();
+        var left = CertificateInventory.Read(directory, config(), now).LeavesEnd - now ?? TimeSpan.Zero;
+        return left <= TimeSpan.Zero ? retry : TimeSpan.FromTicks(Math.Clamp(left.Ticks / 8, s_startRetry.Ticks, retry.Ticks));
     }
 
     private bool IsClockWrong() => ClockCheck.Problem(directory, time.GetUtcNow()) is not null;

@@ -33,6 +33,27 @@ public sealed class CertificateRotationTests
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => run);
     }
 
+    [Fact]
+    public async Task A_certificate_of_minutes_is_renewed_before_it_ends()
+    {
+        using var temporary = new TempDirectory();
+        var directory = new MachineDirectory(temporary.Path);
+        var config = new MachineConfig { Name = "server-1", AdvertiseAddress = IPAddress.Parse("10.0.0.1") };
+        var time = new FakeTimeProvider(new DateTimeOffset(2026, 6, 1, 0, 0, 0, TimeSpan.Zero));
+        var pki = new PkiDirectory(directory.Pki, time, NullLogger.Instance);
+        pki.EnsureAuthorities();
+        pki.EnsureLeaves([.. ServerCertificates.Of(config).Select(leaf => leaf with { Spec = leaf.Spec with { Lifetime = TimeSpan.FromMinutes(10) } })]);
+        var end = CertificateInventory.Read(directory, config, time.GetUtcNow()).LeavesEnd;
+        using var stop = new CancellationTokenSource();
+        var run = new CertificateRotation(directory, () => config, time, NullLogger.Instance).RunAsync(stop.Token);
+
+        time.Advance(TimeSpan.FromMinutes(9));
+
+        await Eventually.HoldsAsync(() => CertificateInventory.Read(directory, config, time.GetUtcNow()).LeavesEnd > end, "they are renewed");
+        await stop.CancelAsync();
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => run);
+    }
+
     [Theory]
     [InlineData("apiserver.key")]
     [InlineData("etcd/peer.key")]
