@@ -78,6 +78,8 @@ internal sealed class PodSyncer(
     /// <summary>Whether the runtime has the pause image.</summary>
     public Func<bool> HasSandboxImage { get; set; } = () => true;
 
+    private PodFailures Failures => field ??= new(paths, time);
+
     public Task<SyncOutcome> SyncPodAsync(Pod pod, CancellationToken cancellationToken) => SyncAsync(pod, isResync: false, cancellationToken);
 
     public Task<SyncOutcome> ResyncPodAsync(Pod pod, CancellationToken cancellationToken) => SyncAsync(pod, isResync: true, cancellationToken);
@@ -96,7 +98,7 @@ internal sealed class PodSyncer(
             events.Event(pod, "Warning", reason.Reason, reason.Message);
         }
 
-        var failure = Refusal(pod) ?? DeadlineFailure(pod, statuses.Get(pod.Uid())?.StartTime ?? pod.Status?.StartTime, out _);
+        var failure = Refusal(pod) ?? Failures.Find(pod) ?? DeadlineFailure(pod, statuses.Get(pod.Uid())?.StartTime ?? pod.Status?.StartTime, out _);
         if (failure is null)
         {
             // From here on it is the pod as this node has taken it, not as it may wish to be by now.
@@ -286,6 +288,12 @@ internal sealed class PodSyncer(
         pod = resizes.AllocatedOf(pod);
         probes.StopLivenessAndStartup(pod.Uid());
         var current = await ReadAsync(pod, cancellationToken, isTerminating: true);
+        if (failure is { } cause && current.HasRunningContainers)
+        {
+            await Failures.RecordAsync(pod, cause);
+        }
+
+        failure ??= Failures.Find(pod);
         failure ??= pod.Metadata.DeletionTimestamp is null ? Refusal(pod) ?? DeadlineFailure(pod, statuses.Get(pod.Uid())?.StartTime ?? pod.Status?.StartTime, out _) : null;
         if (pod.Spec is not null)
         {

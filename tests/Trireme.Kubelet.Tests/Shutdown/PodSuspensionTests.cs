@@ -69,6 +69,26 @@ public sealed class PodSuspensionTests : IAsyncDisposable
     }
 
     [Theory]
+    [InlineData(RestartPolicy.Never)]
+    [InlineData(RestartPolicy.OnFailure)]
+    public async Task An_interrupted_pod_has_failed_although_the_kubelet_did_not_see_its_clean_exit(string policy)
+    {
+        _pod.Spec!.RestartPolicy = policy;
+        await _rig.SyncAsync(_pod);
+        _rig.Cri.Intercept = call => call.StartsWith("Stop", StringComparison.Ordinal) ? new TimeoutException() : null;
+        await Assert.ThrowsAnyAsync<Exception>(() => _rig.TerminateAsync(_pod, failure: NodeShutdown.Termination));
+        _rig.Cri.Intercept = null;
+        _rig.Cri.Exit("main", 0);
+        _rig.Statuses.Forget(_pod.Metadata.Uid!);
+
+        await _rig.SyncAsync(_pod);
+        await _rig.TerminateAsync(_pod);
+
+        Assert.Equal((PodPhase.Failed, "Terminated"), (_rig.Status.Phase, _rig.Status.Reason));
+        Assert.Contains(_rig.Status.Conditions!, condition => condition.Type == PodConditionType.DisruptionTarget);
+    }
+
+    [Theory]
     [InlineData(2_000_001_000, null, false, true)]
     [InlineData(0, "Bidirectional", false, true)]
     [InlineData(2_000_001_000, null, true, false)]
