@@ -63,7 +63,8 @@ public static class ProxyHost
             Verdicts = detection.Verdicts,
             WithRelays = routes => detection.Detector.View.WithRelays(routes),
         };
-        var stranded = new UnreachableFlows(() => proxier.Rules, detection.Verdicts, new HostConnections(time), resetPolicy, time, loggers.CreateLogger<UnreachableFlows>());
+        var connections = new HostConnections(time) { Families = host.Families };
+        var stranded = new UnreachableFlows(() => proxier.Rules, detection.Verdicts, connections, resetPolicy, time, loggers.CreateLogger<UnreachableFlows>());
         detection.Detector.Changed += proxier.Wake;
         switches.OnChange(proxier.Wake);
         proxier.Synced += stranded.Wake;
@@ -85,7 +86,7 @@ public static class ProxyHost
             problems.Clear(NodeProblems.Dns);
         }
 
-        var resets = new ConnectionResetter(options, slices, nodes, () => proxier.Rules, new HostConnections(time), resetPolicy, time, loggers.CreateLogger<ConnectionResetter>());
+        var resets = new ConnectionResetter(options, slices, nodes, () => proxier.Rules, connections, resetPolicy, time, loggers.CreateLogger<ConnectionResetter>());
         var checks = new BalancerChecks(options, informers, slices, () => proxier.IsServing && network.Forwards, events, time, loggers.CreateLogger<BalancerChecks>());
         using var local = new HttpClient(new SocketsHttpHandler { UseProxy = false }) { Timeout = TimeSpan.FromMilliseconds(600) };
         var speaker = new Speaker(options, informers, host, () => proxier.HasRules, stop => Speaker.AskIngressAsync(local, stop), events, time, loggers.CreateLogger<Speaker>())

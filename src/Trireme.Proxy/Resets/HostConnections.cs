@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
 using Trireme.Api.Validation;
+using Trireme.Primitives;
 using Trireme.Proxy.PodNetwork;
 
 namespace Trireme.Proxy.Resets;
@@ -38,10 +39,13 @@ internal sealed class HostConnections(TimeProvider time) : IHostConnections
     /// <summary>Enough for a second and a third try.</summary>
     private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(2.5);
 
+    /// <summary>The families that pods have. Each listing walks the kernel's whole table.</summary>
+    public IReadOnlyList<AddressFamily> Families { get; init; } = [AddressFamily.InterNetwork, AddressFamily.InterNetworkV6];
+
     public async Task<IReadOnlyList<TcpFlow>> ReadAsync(CancellationToken cancellationToken)
     {
         var flows = new List<TcpFlow>();
-        foreach (var family in (string[])["ipv4", "ipv6"])
+        foreach (var family in Families.Select(f => f.Name().ToLowerInvariant()))
         {
             flows.AddRange(TcpFlow.Parse((await HostTools.RunAsync("conntrack", ["-L", "-f", family, "-p", "tcp", "--dst-nat"], null, cancellationToken)).Output));
         }

@@ -24,20 +24,38 @@ internal sealed class UnreachableFlows(
 
     private readonly Wakeup _wakeup = new(time);
     private Dictionary<IPAddress, long> _unreachableSince = [];
+    private HashSet<(string Service, IPAddress Backend)> _deadEnds = [];
+    private string _verdicts = "";
 
     public void Wake() => _wakeup.Call();
 
     public async Task RunAsync(CancellationToken cancellationToken)
     {
+        var isWaiting = false;
         while (true)
         {
             var began = time.GetTimestamp();
-            var isWaiting = await SweepAsync(cancellationToken);
+            isWaiting = (MayHaveStrandedMore() || isWaiting) && await SweepAsync(cancellationToken);
 
             // Listing a large conntrack table is slow, so it gets at most a third of the time.
             await Task.Delay(time.GetElapsedTime(began) * 2, time, cancellationToken);
             await _wakeup.WaitAsync(isWaiting ? s_interval : Timeout.InfiniteTimeSpan, cancellationToken);
         }
+    }
+
+    /// <summary>Whether a verdict has changed since the last call, or the rules have lost an unreachable backend.</summary>
+    /// <remarks>Every pod that replaces one of a failed node changes the rules too, but strands no connection.</remarks>
+    internal bool MayHaveStrandedMore()
+    {
+        var current = verdicts();
+        var deadEnds =
+            from rule in current.IsEmpty ? [] : rules() ?? []
+            from backend in rule.AllBackends()
+            where current.Of(backend.Address) == Verdict.Unreachable
+            select (rule.Service, backend.Address);
+        var (verdictsBefore, deadEndsBefore) = (_verdicts, _deadEnds);
+        (_verdicts, _deadEnds) = (rules() is null ? "" : current.ToString(), [.. deadEnds]);
+        return _verdicts != verdictsBefore || !deadEndsBefore.IsSubsetOf(_deadEnds);
     }
 
     /// <summary>Returns whether connections are left whose grace period has not ended.</summary>

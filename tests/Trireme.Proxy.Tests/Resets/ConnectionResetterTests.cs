@@ -189,6 +189,24 @@ public sealed class ConnectionResetterTests : IHostConnections, IAsyncDisposable
         Assert.Equal(areReset, _reset.Contains(established));
     }
 
+    [Fact]
+    public void Connections_are_listed_only_for_a_new_verdict_or_a_dead_backend_that_leaves_the_rules()
+    {
+        IReadOnlyList<ServicePortRule> rules = [];
+        var verdicts = AddressVerdicts.None;
+        var flows = new UnreachableFlows(() => rules, () => verdicts, this, _policy, _time, NullLogger.Instance);
+        Assert.False(IsDueWith(InPod));
+
+        verdicts = AddressVerdicts.Parse("10.201.2.0/24=Unreachable");
+        Assert.Equal([true, false, true, false], [IsDueWith(InPod), IsDueWith(InPod), IsDueWith("10.201.1.5"), IsDueWith("10.201.1.6")]);
+
+        bool IsDueWith(string backend)
+        {
+            rules = ServiceMap.Build([Web()], [Slice(Pod(backend))], "n1", Machines).Rules;
+            return flows.MayHaveStrandedMore();
+        }
+    }
+
     Task<IReadOnlyList<TcpFlow>> IHostConnections.ReadAsync(CancellationToken cancellationToken)
     {
         Interlocked.Increment(ref _reads);
