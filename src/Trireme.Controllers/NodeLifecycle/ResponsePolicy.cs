@@ -39,6 +39,9 @@ internal sealed class ResponsePolicy
     // Two nodes can fail alike by chance. A third suggests that the moved pods cause it.
     private const int MaxStreak = 2;
 
+    // One at a time, a broken rack of ten would wait for twenty minutes.
+    private const int NodesPerEvacuation = 10;
+
     private static readonly TimeSpan s_holdDown = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan s_maxHoldDown = TimeSpan.FromMinutes(4);
     private static readonly TimeSpan s_backoff = TimeSpan.FromSeconds(30);
@@ -183,9 +186,20 @@ internal sealed class ResponsePolicy
             return null;
         }
 
-        return NewEvacuation(node, problem, input).Streak > MaxStreak
-            ? $"{MaxStreak} nodes were just evacuated for the same cause, so it may follow the pods"
-            : Siblings(node, input).Select(other => WhyWaitFor(other, illFor, input.Now)).Min(StringComparer.Ordinal);
+        if (NewEvacuation(node, problem, input).Streak > MaxStreak)
+        {
+            return $"{MaxStreak} nodes were just evacuated for the same cause, so it may follow the pods";
+        }
+
+        // Pods that were moved only after this node fell ill did not cause that, so a few such nodes may share a turn.
+        var onset = NodeProblems.TaintOf(node)?.TimeAdded;
+        var ahead = Siblings(node, input).Where(other => WhyWaitFor(other, illFor, input.Now) is not null).ToList();
+        var sharesTurn =
+            ahead.Count < input.Nodes.Count / NodesPerEvacuation
+            && ahead.TrueForAll(other => NodeEvacuation.Of(other)?.At > onset);
+        return sharesTurn
+            ? null
+            : ahead.Select(other => WhyWaitFor(other, illFor, input.Now)).Min(StringComparer.Ordinal);
     }
 
     private static string? WhyWaitFor(Node other, TimeSpan illFor, DateTimeOffset now)

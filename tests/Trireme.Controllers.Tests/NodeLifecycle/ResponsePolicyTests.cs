@@ -146,19 +146,49 @@ public sealed class ResponsePolicyTests
         Assert.Equal([0], _evacuated);
     }
 
+    [Theory]
+    [InlineData(10, 10)]
+    [InlineData(26, 0)]
+    public void Of_fifty_nodes_a_broken_rack_is_evacuated_but_no_majority(int broken, int evacuated)
+    {
+        _nodes = NewNodes(50);
+        _nodes[..broken].ForEach(node => node.Report(NodeProblems.Network));
+        for (var end = _now.AddMinutes(3); _now < end; )
+        {
+            Tick(hasPods: index => !_evacuated.Contains(index));
+        }
+
+        Assert.Equal(Enumerable.Range(0, evacuated), _evacuated);
+        Assert.Equal(evacuated, Tainted.Count());
+    }
+
     [Fact]
-    public void Random_faults_pauses_and_leader_changes_keep_the_invariants()
+    public void Of_fifty_nodes_one_that_falls_ill_after_an_evacuation_still_waits_its_turn()
+    {
+        _nodes = NewNodes(50);
+        _nodes[0].Report(NodeProblems.Disk);
+        Run(20);
+        _nodes[1].Report(NodeProblems.Disk);
+        Run(90);
+
+        Assert.Equal([0], _evacuated);
+    }
+
+    [Theory]
+    [InlineData(1, 7)]
+    [InlineData(50, 50)]
+    public void Random_faults_pauses_and_leader_changes_keep_the_invariants(int minNodes, int maxNodes)
     {
         string?[] types = [null, null, null, NodeProblems.Disk, NodeProblems.Network, NodeProblems.Runtime];
         string[] reasons = ["Failing", "Failing", NodeProblems.Slow, NodeProblems.DependencyFailing];
         for (var seed = 0; seed < 40; seed++)
         {
             var random = new Random(seed);
-            _nodes = NewNodes(random.Next(1, 8));
+            _nodes = NewNodes(random.Next(minNodes, maxNodes + 1));
             _policy = new();
             for (var tick = 0; tick < 400; tick++)
             {
-                if (random.Next(8) == 0)
+                if (random.Next(8) <= _nodes.Count / 8)
                 {
                     _nodes[random.Next(_nodes.Count)]
                         .Report(types[random.Next(types.Length)], reasons[random.Next(reasons.Length)]);
@@ -190,7 +220,9 @@ public sealed class ResponsePolicyTests
         var failing = _nodes.FindAll(node => node.Status!.Conditions!.Exists(found => found.Reason == "Failing"));
         var moving = _responses.Where(response => response.MayEvacuate).Select(response => response.Node).ToList();
         Assert.True(Tainted.Count() * 2 <= _nodes.Count, $"{where}: at most half are tainted");
-        Assert.True(moving.Count <= 1, $"{where}: one node at a time");
+        var turns = _nodes.Count(node => NodeEvacuation.IsInProgress(node, _now));
+        Assert.True(moving.Count <= 1 || _nodes.Count >= 20, $"{where}: one node at a time");
+        Assert.True(turns <= Math.Max(1, _nodes.Count / 10), $"{where}: at most a tenth at a time");
         Assert.True(moving.TrueForAll(failing.Intersect(Tainted).Contains), $"{where}: only a failing, tainted node");
         Assert.True(moving.Count == 0 || (!_isPaused && failing.Count * 2 <= _nodes.Count), $"{where}: withheld");
     }
