@@ -192,10 +192,12 @@ internal sealed class ResponsePolicy
         }
 
         // Pods that were moved only after this node fell ill did not cause that, so a few such nodes may share a turn.
+        // With other problems, pods may still serve: they must not leave together, or count on the same free room.
         var onset = NodeProblems.TaintOf(node)?.TimeAdded;
         var ahead = Siblings(node, input).Where(other => WhyWaitFor(other, illFor, input.Now) is not null).ToList();
         var sharesTurn =
-            ahead.Count < input.Nodes.Count / NodesPerEvacuation
+            problem.Type == NodeProblems.Network
+            && ahead.Count < input.Nodes.Count / NodesPerEvacuation
             && ahead.TrueForAll(other => NodeEvacuation.Of(other)?.At > onset);
         return sharesTurn
             ? null

@@ -147,28 +147,33 @@ public sealed class ResponsePolicyTests
     }
 
     [Theory]
-    [InlineData(10, 10)]
-    [InlineData(26, 0)]
-    public void Of_fifty_nodes_a_broken_rack_is_evacuated_but_no_majority(int broken, int evacuated)
+    [InlineData(NodeProblems.Network, 10, 10)]
+    [InlineData(NodeProblems.Runtime, 10, 2)]
+    [InlineData(NodeProblems.Network, 26, 0)]
+    public void Of_fifty_nodes_only_a_rack_without_a_network_is_evacuated_together(
+        string type,
+        int broken,
+        int evacuated
+    )
     {
         _nodes = NewNodes(50);
-        _nodes[..broken].ForEach(node => node.Report(NodeProblems.Network));
+        _nodes[..broken].ForEach(node => node.Report(type));
         for (var end = _now.AddMinutes(3); _now < end; )
         {
             Tick(hasPods: index => !_evacuated.Contains(index));
         }
 
         Assert.Equal(Enumerable.Range(0, evacuated), _evacuated);
-        Assert.Equal(evacuated, Tainted.Count());
+        Assert.Equal(evacuated == 0 ? 0 : broken, Tainted.Count());
     }
 
     [Fact]
     public void Of_fifty_nodes_one_that_falls_ill_after_an_evacuation_still_waits_its_turn()
     {
         _nodes = NewNodes(50);
-        _nodes[0].Report(NodeProblems.Disk);
-        Run(20);
-        _nodes[1].Report(NodeProblems.Disk);
+        _nodes[0].Report(NodeProblems.Network);
+        Run(30);
+        _nodes[1].Report(NodeProblems.Network);
         Run(90);
 
         Assert.Equal([0], _evacuated);
