@@ -22,10 +22,14 @@ internal sealed class UnreachableFlows(
 {
     private static readonly TimeSpan s_interval = TimeSpan.FromMilliseconds(500);
 
+    // A listing or a reset may have failed.
+    private static readonly TimeSpan s_retryAfter = TimeSpan.FromSeconds(5);
+
     private readonly Wakeup _wakeup = new(time);
     private Dictionary<IPAddress, long> _unreachableSince = [];
     private HashSet<(string Service, IPAddress Backend)> _deadEnds = [];
     private string _verdicts = "";
+    private long _sweptAt;
 
     public void Wake() => _wakeup.Call();
 
@@ -35,7 +39,11 @@ internal sealed class UnreachableFlows(
         while (true)
         {
             var began = time.GetTimestamp();
-            isWaiting = (MayHaveStrandedMore() || isWaiting) && await SweepAsync(cancellationToken);
+            if (MayHaveStrandedMore() || isWaiting || time.GetElapsedTime(_sweptAt) >= s_retryAfter)
+            {
+                _sweptAt = began;
+                isWaiting = await SweepAsync(cancellationToken);
+            }
 
             // Listing a large conntrack table is slow, so it gets at most a third of the time.
             await Task.Delay(time.GetElapsedTime(began) * 2, time, cancellationToken);
