@@ -50,6 +50,9 @@ public sealed record EtcdMemberStatus(bool IsLeader, string Version, long Databa
     /// <summary>The version of etcd in whose form its data are; empty before 3.6, where that is <see cref="Version"/>.</summary>
     public string StorageVersion { get; init; } = "";
 
+    /// <summary>What objects and their history take of its database file.</summary>
+    internal long BytesInUse { get; init; }
+
     /// <summary>The newest revision of its data.</summary>
     internal long Revision { get; init; }
 }

@@ -138,6 +138,7 @@ public sealed class EtcdMembers : IEtcdMembers
                         AppliedIndex = (long)status.RaftAppliedIndex,
                         StorageVersion = status.StorageVersion,
                         Revision = status.Revision.Value,
+                        BytesInUse = status.DbSizeInUseBytes,
                     },
                 };
             }

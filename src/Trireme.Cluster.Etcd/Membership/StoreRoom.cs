@@ -24,6 +24,9 @@ internal sealed class StoreRoom(long quotaBytes, Func<IEtcdMembers> connect, Tim
     /// <summary>Part of the quota from which on a member's file is worth a warning.</summary>
     public const double Warning = 0.8;
 
+    // From here on, history that grows fast is cut short. The trash takes nothing from 75 % on.
+    private const double Crowded = 0.6;
+
     // The rest of the quota is kept for deletes and leases.
     private const double Ordinary = 0.9;
 
@@ -45,6 +48,7 @@ internal sealed class StoreRoom(long quotaBytes, Func<IEtcdMembers> connect, Tim
 
     private long? _leadsSince;
     private long? _madeAt;
+    private long _leastInUse = long.MaxValue;
     private (long At, Revision Revision)? _mark;
     private (long At, long Tenths, string Text)? _contents;
 
@@ -68,6 +72,11 @@ internal sealed class StoreRoom(long quotaBytes, Func<IEtcdMembers> connect, Tim
             return false;
         }
 
+        if (HasGrownFast(members.Max(m => m.Status!.BytesInUse)) && members.Any(m => m.Status!.IsLeader && m.ClientUrls.Contains(own)))
+        {
+            return false;
+        }
+
         var leads = members.Any(m => m.Status!.IsLeader && m.ClientUrls.Contains(own));
         _leadsSince = leads ? _leadsSince ?? time.GetTimestamp() : null;
         (_mark, _contents) = (null, null);
@@ -86,17 +95,23 @@ internal sealed class StoreRoom(long quotaBytes, Func<IEtcdMembers> connect, Tim
 
         _leadsSince ??= time.GetTimestamp();
         var (members, alarms) = await LookAsync(client, cancellationToken);
-        if (alarms.Count == 0 && Fullest(members) < QuotaBytes * Warning)
+        var isLarge = alarms.Count > 0 || Fullest(members) >= QuotaBytes * Warning;
+        if (!HasGrownFast(InUse(members)) && !isLarge)
         {
             (_mark, _contents) = (null, null);
             return null;
         }
 
         await ShortenHistoryAsync(client, own, members, cancellationToken);
+        if (!isLarge)
+        {
+            return null;
+        }
+
         return await TidyAsync(client, members, alarms, cancellationToken) is { } warning ? $"{warning}. {await ContentsAsync(client, own, members, cancellationToken)}" : null;
     }
 
-    // Regular compaction would let writes wait for minutes after people have made room.
+    // Regular compaction would let a burst of writes fill the store, and writes wait for minutes after people have made room.
     private async Task ShortenHistoryAsync(EtcdClusterClient client, Uri own, List<Room> members, CancellationToken cancellationToken)
     {
         if (_mark is { } mark && time.GetElapsedTime(mark.At) < s_shortHistory)
@@ -104,9 +119,10 @@ internal sealed class StoreRoom(long quotaBytes, Func<IEtcdMembers> connect, Tim
             return;
         }
 
-        if (_mark is { Revision: var earlier } && IsInReserve(members))
+        if (_mark is { Revision: var earlier } && (IsInReserve(members) || HasGrownFast(InUse(members))))
         {
             await client.CompactAsync(earlier, own, cancellationToken);
+            _leastInUse = InUse(members);
         }
 
         _mark = (time.GetTimestamp(), members.Max(m => m.Status?.Revision ?? Revision.None));
@@ -253,6 +269,13 @@ internal sealed class StoreRoom(long quotaBytes, Func<IEtcdMembers> connect, Tim
     private static long Fullest(List<Room> members) => members.Max(m => m.Status?.DbSizeBytes ?? 0);
 
     private static long InUse(List<Room> members) => members.Max(m => m.Status?.DbSizeInUseBytes ?? 0);
+
+    // Measured from the last compaction, so that objects which stay do not cost the history for ever.
+    private bool HasGrownFast(long inUse)
+    {
+        _leastInUse = Math.Min(_leastInUse, inUse);
+        return inUse >= QuotaBytes * Crowded && inUse - _leastInUse >= QuotaBytes * Gain;
+    }
 
     private bool IsInReserve(List<Room> members) => InUse(members) >= Usable(QuotaBytes);
 

@@ -48,6 +48,38 @@ public sealed class StoreRoomTests
     }
 
     [Fact]
+    public async Task History_is_cut_short_before_it_fills_the_store()
+    {
+        var stop = TestContext.Current.CancellationToken;
+        await using var cluster = await EtcdCluster.StartAsync(1, extraArguments: ["--quota-backend-bytes", $"{Quota}"]);
+        var options = new EtcdOptions { Endpoints = cluster.Endpoints };
+        await using var store = new EtcdStore(options, TimeProvider.System);
+        using var client = new EtcdClusterClient(options, TimeProvider.System);
+        var time = new Microsoft.Extensions.Time.Testing.FakeTimeProvider();
+        var room = new StoreRoom(Quota, TestGate.Guarded(options), time, NullLogger.Instance);
+        await room.TendAsync(client, cluster.Endpoints[0], stop);
+        for (var i = 0; i < 11; i++)
+        {
+            Assert.True(await TryWriteAsync(store, stop));
+        }
+
+        await Eventually.HoldsAsync(async () => await InUseAsync() > Quota * 0.6, "the history is counted");
+        await Eventually.HoldsAsync(
+            async () =>
+            {
+                time.Advance(TimeSpan.FromSeconds(10));
+                await room.TendAsync(client, cluster.Endpoints[0], stop);
+
+                // Freed pages are counted after the next write.
+                await store.CommitAsync(new Transaction([], [Operation.Put("/small", new byte[1])]), stop);
+                return await InUseAsync() < Quota / 4;
+            },
+            "it is compacted");
+
+        async Task<long> InUseAsync() => (await client.StatusAsync(cluster.Endpoints[0], stop)).DbSizeInUseBytes;
+    }
+
+    [Fact]
     public async Task A_store_that_is_full_of_objects_is_reported_with_what_fills_it_and_the_remedy()
     {
         var stop = TestContext.Current.CancellationToken;
