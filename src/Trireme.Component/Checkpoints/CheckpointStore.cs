@@ -109,6 +109,11 @@ public sealed class CheckpointStore(string directory, CheckpointKey? key = null)
         ? [.. Directory.EnumerateFiles(path, "*", SearchOption.AllDirectories).Select(p => Path.GetRelativePath(directory, p))]
         : [];
 
+    /// <summary>Whole names of the empty directories directly in a directory.</summary>
+    public IReadOnlyList<string> ListEmptyFolders(string name) => PathOf(name) is { } path && Directory.Exists(path)
+        ? [.. Directory.EnumerateDirectories(path).Where(p => !Directory.EnumerateFileSystemEntries(p).Any()).Select(p => Path.GetRelativePath(directory, p))]
+        : [];
+
     /// <summary>Names of claims, Secrets and ConfigMaps are what pods say: one that leads to another pod's checkpoint, or out of here, has none.</summary>
     private string? PathOf(string name) =>
         Path.IsPathRooted(name) || name.Split('/').Any(part => part is "" or "." or "..") || name.Contains('\0', StringComparison.Ordinal) ? null : Path.Combine(directory, name);

@@ -123,23 +123,39 @@ internal sealed class PodObjects : IPodObjects, IAsyncDisposable
                 if (!_watched.ContainsKey(key))
                 {
                     entry.Checkpoints.Delete(entry.File);
+                    RemoveEmptyNamespaces(entry.Checkpoints, entry.Folder);
                 }
             }
         }
     }
 
-    /// <summary>Removes the Secrets that no pod refers to: <see cref="Release"/> knows only those that this process has read, and a pod may go while none runs.</summary>
+    /// <summary>Removes the Secrets and ConfigMaps that no pod refers to, and their namespaces' folders: <see cref="Release"/> knows only those that this process has read, and a pod may go while none runs.</summary>
     /// <param name="pods">All pods of the node.</param>
     public void Sweep(IEnumerable<Pod> pods)
     {
-        var needed = pods.SelectMany(pod => PodReferences.Of(ApiDocument.Parse(ModelJson.ToUtf8(pod))))
-            .Where(r => r.Resource == Secret.Resource.Plural).Select(r => WatchedObject<Secret>.FileOf(r.Namespace, r.Name));
-        var unneeded = _secrets.ListBelow(WatchedObject<Secret>.Folder).Except(needed).ToList();
+        var references = pods.SelectMany(pod => PodReferences.Of(ApiDocument.Parse(ModelJson.ToUtf8(pod)))).ToLookup(r => r.Resource);
+        SweepFolder(_secrets, WatchedObject<Secret>.Folder, references[Secret.Resource.Plural].Select(r => WatchedObject<Secret>.FileOf(r.Namespace, r.Name)));
+        SweepFolder(_checkpoints, WatchedObject<ConfigMap>.Folder, references[ConfigMap.Resource.Plural].Select(r => WatchedObject<ConfigMap>.FileOf(r.Namespace, r.Name)));
+    }
+
+    private void SweepFolder(CheckpointStore store, string folder, IEnumerable<string> needed)
+    {
+        var unneeded = store.ListBelow(folder).Except(needed).ToList();
         lock (_lock)
         {
             // What begins with the name of a watched one may be its next version, half written.
             unneeded.RemoveAll(file => _watched.Values.Any(entry => file.StartsWith(entry.File, StringComparison.Ordinal)));
-            unneeded.ForEach(_secrets.Delete);
+            unneeded.ForEach(store.Delete);
+            RemoveEmptyNamespaces(store, folder);
+        }
+    }
+
+    // Call with the lock held. The folder of a watched object may be about to get its file.
+    private void RemoveEmptyNamespaces(CheckpointStore store, string folder)
+    {
+        foreach (var unused in store.ListEmptyFolders(folder).Except(_watched.Values.Select(entry => Path.GetDirectoryName(entry.File)!)))
+        {
+            store.Delete(unused);
         }
     }
 
@@ -224,7 +240,7 @@ internal sealed class PodObjects : IPodObjects, IAsyncDisposable
                 var checkpoints = typeof(T) == typeof(Secret) ? _secrets : _checkpoints;
                 watched = new WatchedObject<T>(
                     _client, checkpoints, _time, _logger, @namespace, name, isImmutable, () => OnChanged(key));
-                _watched[key] = entry = new Entry(watched, watched.Stop, checkpoints, watched.File);
+                _watched[key] = entry = new Entry(watched, watched.Stop, checkpoints, WatchedObject<T>.Folder, watched.File);
             }
 
             entry.Pods.Add(pod.Uid());
@@ -295,7 +311,7 @@ internal sealed class PodObjects : IPodObjects, IAsyncDisposable
         return services;
     }
 
-    private sealed record Entry(object Object, Action Stop, CheckpointStore Checkpoints, string File)
+    private sealed record Entry(object Object, Action Stop, CheckpointStore Checkpoints, string Folder, string File)
     {
         public HashSet<string> Pods { get; } = new(StringComparer.Ordinal);
     }

@@ -22,7 +22,9 @@ internal sealed partial class PodFailures(KubeletPaths paths, TimeProvider time)
         if (RunsToCompletion(pod))
         {
             var content = JsonSerializer.SerializeToUtf8Bytes(failure, Json.Default.WaitingReason);
-            Task saving = BlockingCall.RunAsync(() => StoreOf(pod).TrySave(FileName, content));
+            Task saving = BlockingCall.RunAsync(() =>
+                StoreOf(pod).TrySave(FileName, content) && DiskSync.TryFlushDirectory(paths.Pod(pod.Uid())) == 0
+            );
             await saving.WaitAsync(s_timeout, time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }

@@ -165,6 +165,36 @@ public sealed class PodObjectsTests : IAsyncDisposable
         Assert.Equal(["needed.json"], Directory.GetFiles(_directory["memory"], "*", SearchOption.AllDirectories).Select(Path.GetFileName));
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Nothing_stays_of_the_ConfigMaps_of_a_namespace_that_has_left_the_node(bool whileKubeletIsDown)
+    {
+        var (staying, gone) = (Pods.Make("a"), Pods.Make("b"));
+        staying.Spec!.Volumes = [new() { Name = "v", Projected = new() { Sources = [new() { ConfigMap = new() { Name = "settings" } }] } }];
+        (gone.Metadata.Namespace, gone.Metadata.Uid) = ("preview", "uid-2");
+        Seed("1");
+        _api.Seed(new ConfigMap { Metadata = new() { Name = "settings", Namespace = "preview" } });
+        await using (var before = Make())
+        {
+            await before.FindConfigMapAsync(staying, "settings", default);
+            await before.FindConfigMapAsync(gone, "settings", default);
+            if (!whileKubeletIsDown)
+            {
+                before.Release(gone.Metadata.Uid!);
+            }
+        }
+
+        if (whileKubeletIsDown)
+        {
+            await using var after = Make();
+            after.Sweep([staying]);
+        }
+
+        var left = Directory.GetFileSystemEntries(Path.Combine(_directory["disk"], "objects", "configmaps"), "*", SearchOption.AllDirectories);
+        Assert.Equal(["default", "settings.json"], left.Select(Path.GetFileName));
+    }
+
     private void Seed(string value) =>
         _api.Seed(new ConfigMap { Metadata = new() { Name = "settings", Namespace = "default" }, Data = new() { ["a"] = value } });
 
