@@ -47,6 +47,9 @@ public sealed record CheckReport(IReadOnlyList<Finding> Findings, int Ignored, I
     /// <summary>Known flaws of the cluster's runtime and engines, a line each. They are no findings, so they never fail a check.</summary>
     public IReadOnlyList<string> Advisories { get; init; } = [];
 
+    /// <summary>Which machines and zones can be lost. The findings say what to do about those that cannot.</summary>
+    public IReadOnlyList<Tolerance> Tolerances { get; init => field = value ?? []; } = [];
+
     /// <summary>Runs every rule.</summary>
     public static CheckReport Of(Inventory inventory, CheckOptions options) => Of(new ClusterModel(inventory), options);
 
@@ -69,6 +72,7 @@ public sealed record CheckReport(IReadOnlyList<Finding> Findings, int Ignored, I
         {
             Checked = cluster.Inventory.Objects.Count(o => o is not Event && (options.Namespace is null || o.Namespace == options.Namespace)),
             Advisories = options.Namespace is null ? [.. ClusterAdvisories.Of(cluster)] : [],
+            Tolerances = options.Namespace is null && cluster.Knows<Node>() ? Tolerance.Of(cluster) : [],
         };
     }
 

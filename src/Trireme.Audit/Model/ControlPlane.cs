@@ -12,6 +12,8 @@ namespace Trireme.Audit.Model;
 /// <summary>Store, API servers and the ways to them, from the traces that Trireme, kubeadm, k3s and RKE2 leave in the API. The one place that knows distributions.</summary>
 internal sealed class ControlPlane(ClusterModel cluster)
 {
+    public const string OwnKubeconfig = "this kubeconfig";
+
     private readonly ILookup<string, Node> _byHost = cluster.Nodes.SelectMany(n => n.Addresses.Append(n.Name), (n, host) => (n, host)).ToLookup(p => p.host, p => p.n);
 
     public bool IsTrireme { get; } = cluster.Inventory.Version?.Contains("+trireme", StringComparison.Ordinal) == true;
@@ -111,7 +113,7 @@ internal sealed class ControlPlane(ClusterModel cluster)
 
     private IEnumerable<(string User, string? Url)> Ways() =>
     [
-        ("this kubeconfig", cluster.Inventory.Entry?.Server.ToString()),
+        (OwnKubeconfig, cluster.Inventory.Entry?.Server.ToString()),
         ("kube-proxy", MachineSurvey.ServerIn(cluster.Find<ConfigMap>(ClusterModel.System, "kube-proxy")?.Data?.GetValueOrDefault("kubeconfig.conf") ?? "")),
         ("kubeadm's kubelets", "https://" + (cluster.Find<ConfigMap>(ClusterModel.System, "kubeadm-config")?.Data?.GetValueOrDefault("ClusterConfiguration") ?? "")
             .Split([' ', '\n', '"', '\''], StringSplitOptions.RemoveEmptyEntries).Flag("controlPlaneEndpoint:")),

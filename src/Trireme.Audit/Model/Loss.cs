@@ -13,6 +13,14 @@ internal sealed class Loss
         StopsApi = plane.ApiServers.Count > 0 && gone.IsSupersetOf(plane.ApiServers);
         Entrances = [.. plane.Entrances.Where(e => e.Machines.Count > 0 && gone.IsSupersetOf(e.Machines))];
 
+        // A server that has said nothing of itself may be another holder.
+        var knowsHolders = plane.Servers.All(s => !s.IsUp || plane.FactsOf(s.Name) is not null);
+        VirtualAddresses =
+        [
+            .. plane.VirtualAddresses.Where(v => knowsHolders && plane.NodeAt(v.Machine)?.IsUp != false).GroupBy(v => v.Address.Address, v => v.Machine)
+                .Where(gone.IsSupersetOf).Select(holders => holders.Key),
+        ];
+
         // An agent that nobody calls is missed by its own machine only.
         Down = [.. pods.GroupBy(p => p.Workload).Where(g => g.Count() == g.Key.Serving.Count && (g.Key.Kind != "DaemonSet" || cluster.ServicesOf(g.Key).Any())).Select(g => g.Key)];
         StorageImpact = cluster.Storage.ImpactOf(domain);
@@ -27,6 +35,7 @@ internal sealed class Loss
         var homeless = cluster.Placement.Homeless(pods.Where(p => p.Workload.Kind is not ("DaemonSet" or "Pod")), domain).ToList();
         WithoutRoom = [.. homeless.Where(h => h.Obstacle == Obstacle.Room).Select(h => h.Workload)];
         HeldBySpread = [.. homeless.Where(h => h.Obstacle == Obstacle.Spread).Select(h => h.Workload)];
+        MostlyStranded = [.. homeless.GroupBy(h => h.Workload).Where(g => g.Count() * 2 > g.Key.Serving.Count).Select(g => g.Key)];
         foreach (var unplaced in homeless.GroupBy(h => h.Workload).Where(g => g.Count() == g.Key.Serving.Count))
         {
             Stuck[unplaced.Key] = unplaced.First().Obstacle switch
@@ -61,6 +70,9 @@ internal sealed class Loss
     /// <summary>Ways to the API that would lead nowhere.</summary>
     public IReadOnlyList<Entrance> Entrances { get; }
 
+    /// <summary>Those that no working machine would be left to hold.</summary>
+    public IReadOnlyList<string> VirtualAddresses { get; }
+
     /// <summary>Workloads of which no pod would be left.</summary>
     public HashSet<Workload> Down { get; }
 
@@ -72,6 +84,9 @@ internal sealed class Loss
     /// <summary>Once for each pod that its spread constraints would keep off all nodes that are left.</summary>
     public IReadOnlyList<Workload> HeldBySpread { get; }
 
+    /// <summary>Workloads of which most pods would find no node, so that they could have no quorum.</summary>
+    public IReadOnlyList<Workload> MostlyStranded { get; }
+
     /// <summary>Of <see cref="Down"/> those that would stay so for a reason of their own.</summary>
     public Dictionary<Workload, string> Stuck { get; } = [];
 
@@ -79,7 +94,7 @@ internal sealed class Loss
     public IReadOnlyDictionary<Workload, string> Waits { get; }
 
     /// <summary>Whether all users of the cluster would notice.</summary>
-    public bool IsFatal => StopsStore || StopsApi || StopsDns || Entrances.Count > 0 || Backends.Count > 0;
+    public bool IsFatal => StopsStore || StopsApi || StopsDns || Entrances.Count > 0 || VirtualAddresses.Count > 0 || Backends.Count > 0;
 
     private bool AreDown(IReadOnlyList<Workload> workloads) => workloads.Any(Down.Contains) && workloads.All(w => Down.Contains(w) || w.Serving.Count == 0);
 

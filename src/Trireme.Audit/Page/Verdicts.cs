@@ -3,7 +3,6 @@ using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Volumes;
 using Trireme.Audit.Findings;
 using Trireme.Audit.Model;
-using Trireme.Audit.Reading;
 using Trireme.Audit.Rules;
 
 namespace Trireme.Audit.Page;
@@ -20,7 +19,7 @@ internal sealed class Verdicts(ClusterModel cluster)
 
     private bool IsReadOnly => HasLostQuorum || cluster.Inventory.IsReadOnly;
 
-    private List<string> Unknowns => field ??= [.. FindUnknowns()];
+    private List<string> Unknowns => field ??= [.. Tolerance.UnknownsOf(cluster)];
 
     public Verdict OfCluster()
     {
@@ -32,7 +31,9 @@ internal sealed class Verdicts(ClusterModel cluster)
 
         var losses = cluster.Losses.Where(l => l.Domain.IsMachine).ToList();
         var fatal = losses.Where(l => l.IsFatal).Select(l => l.Domain.Name).ToList();
-        var stopsWorkloads = losses.Exists(l => !l.Down.All(FailsOverWithData) || l.StorageImpact is not null);
+        var stopsWorkloads = losses.Exists(l =>
+            !l.Down.All(FailsOverWithData) || Tolerance.ObstaclesTo(l, cluster).Any()
+        );
         string[] reasons = [.. Unknowns, .. Counts()];
         if (Plane.IsSingleProcess)
         {
@@ -110,7 +111,8 @@ internal sealed class Verdicts(ClusterModel cluster)
                 ImpactOf(loss)
             ),
             { Down.Count: > 0 } => new(Level.Warning, $"loss stops {Workloads(loss.Down.Count)}", ImpactOf(loss)),
-            { StorageImpact: { } impact } => new(Level.Warning, "loss stops replicated storage", [impact]),
+            { StorageImpact: not null } => new(Level.Warning, "loss stops replicated storage", ImpactOf(loss)),
+            { WithoutRoom.Count: > 0 } => new(Level.Warning, "loss leaves pods without room", ImpactOf(loss)),
             _ when hasFailedMember => new(Level.Warning, "etcd member down", []),
             _ when nodes.Exists(n => !n.IsUp) => new(Level.Warning, "node not ready", []),
             _ when Unknowns.Count > 0 => new(Level.Info, "impact of loss unknown", Unknowns),
@@ -159,47 +161,20 @@ internal sealed class Verdicts(ClusterModel cluster)
 
     private string[] ImpactOf(Loss loss)
     {
-        var clients = loss.Entrances.SelectMany(e => e.Users).Listed();
         var rescheduled = loss
             .Down.Except(loss.Stuck.Keys)
             .Except(loss.Waits.Keys)
             .GroupBy(workload => FailoverModel.Format(cluster.RecoveryOf(workload).GetValueOrDefault()));
-        string?[] impact =
+        return
         [
-            loss.StopsStore ? "etcd would lose quorum" : null,
-            loss.StopsApi ? "no API server would be left" : null,
-            loss.StopsDns ? "cluster DNS would stop" : null,
-            clients.Length > 0 ? $"{clients} would lose access to the API" : null,
-            loss.Backends.Count > 0 ? $"would fail: {loss.Backends.Select(b => b.Duty).Listed()}" : null,
+            .. Tolerance.ObstaclesTo(loss, cluster),
+            .. loss
+                .Entrances.Where(e => e.Users.Contains(ControlPlane.OwnKubeconfig))
+                .Select(_ => $"{ControlPlane.OwnKubeconfig} would lose access to the API"),
             .. rescheduled.Select(g => $"{g.Listed()} would be down for about {g.Key}"),
             .. loss.Stuck.GroupBy(s => s.Value, s => s.Key).Select(g => $"{g.Listed()} would stay down: {g.Key}"),
             .. loss.Waits.GroupBy(s => s.Value, s => s.Key).Select(g => $"{g.Listed()} would wait for {g.Key}"),
         ];
-        return [.. impact.OfType<string>()];
-    }
-
-    private IEnumerable<string> FindUnknowns()
-    {
-        if (Plane.Voters.Count == 0 && !Plane.IsSingleProcess)
-        {
-            yield return "etcd status unavailable";
-        }
-
-        if (Plane.ApiServers.Count == 0 && !Plane.IsSingleProcess)
-        {
-            yield return "no API server found on any node";
-        }
-
-        if (cluster.Storage.Report is { Error: not null } storage)
-        {
-            yield return $"replicated storage {storage.Summary}";
-        }
-
-        var unread = AuditedKind.All.Where(kind => !cluster.Inventory.Complete.Contains(kind.Type)).ToList();
-        if (unread.Count > 0)
-        {
-            yield return $"cannot list {unread.Select(kind => kind.Resource.Plural).Listed()}";
-        }
     }
 
     private IEnumerable<string> Counts()

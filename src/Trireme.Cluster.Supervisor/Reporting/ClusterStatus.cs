@@ -25,6 +25,9 @@ public sealed record ClusterStatus
 
     public IReadOnlyList<ZoneStatus> Zones { get; init; } = [];
 
+    /// <summary>Which machines and zones can be lost; empty when the cluster's objects were not read.</summary>
+    public IReadOnlyList<Audit.Model.Tolerance> Tolerances { get; init => field = value ?? []; } = [];
+
     /// <summary>The last snapshot; null when there is none, or the API does not say.</summary>
     public SnapshotRecord? Snapshot { get; init; }
 

@@ -46,6 +46,11 @@ internal static class StatusCommand
         var options = (await target.SignInAsync(cancellationToken)) with { RequestTimeout = TimeSpan.FromSeconds(3) };
         using var client = ApiClient.Create(options, NullLoggerFactory.Instance, TimeProvider.System, ProductVersion.UserAgent("status"));
         var status = await new ClusterStatusReader(client, target.Directory, MachineClock.Time).ReadAsync(cancellationToken);
+        if (!etcdOnly && status.Nodes.Count > 0)
+        {
+            status = StatusTolerances.AddTo(status, await StatusTolerances.TryReadAsync(options, cancellationToken));
+        }
+
         var advice = "see DATA-DIR/logs/apiserver.log on each server";
         if (status.ApiServers.Count == 0)
         {
@@ -126,10 +131,11 @@ internal static class StatusCommand
         var zones = Tables.Create("ZONE", "NODES", "ETCD MEMBERS", "CAN BE LOST");
         foreach (var z in status.Zones)
         {
-            zones.AddRow(z.Name.Length > 0 ? z.Name : "(none)", $"{z.Nodes}", $"{z.Voters}", z.Expendable switch { true => "[green]yes[/]", false => "[red]no[/]", null => "?" });
+            zones.AddRow(z.Name.Length > 0 ? z.Name : "(none)", $"{z.Nodes}", $"{z.Voters}", StatusTolerances.AnswerFor(z, status));
         }
 
         WriteRows(console, zones);
+        StatusTolerances.Write(console, status);
         WriteRows(console, AutomationTable.Create(status.Automation));
         foreach (var rollout in status.Rollouts.Where(r => r is { IsActive: true } or { Kind: Rollout.Settings, State: RolloutState.Failed }))
         {

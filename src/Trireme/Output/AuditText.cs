@@ -2,6 +2,7 @@ using Spectre.Console;
 using Trireme.Audit.Checking;
 using Trireme.Audit.Findings;
 using Trireme.Audit.Machines;
+using Trireme.Audit.Model;
 using Trireme.Audit.Reading;
 
 namespace Trireme.Output;
@@ -22,6 +23,11 @@ internal static class AuditText
         foreach (var finding in report.Findings.Where(f => f.Level >= from))
         {
             Console.WriteLine(string.Join('\n', LinesOf(finding)) + "\n");
+        }
+
+        foreach (var line in Tolerance.Describe(report.Tolerances))
+        {
+            Console.WriteLine(Printable(line));
         }
 
         foreach (var advisory in report.Advisories)

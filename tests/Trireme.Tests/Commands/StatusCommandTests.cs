@@ -33,6 +33,19 @@ public sealed class StatusCommandTests
         Assert.Contains("node a reports DiskProblem (Hung): m", status.Warnings);
     }
 
+    [Theory]
+    [InlineData(true, true, 0, "[green]yes[/]")]
+    [InlineData(true, true, 2, "[yellow]yes, but 2 workloads would stay down[/]")]
+    [InlineData(true, false, 0, "[red]no[/]")]
+    [InlineData(true, null, 0, "?")]
+    [InlineData(false, null, 0, "[red]no[/]")]
+    public void Etcd_alone_never_says_that_a_zone_can_be_lost(bool keepsQuorum, bool? canBeLost, int stayDown, string answer)
+    {
+        var status = new ClusterStatus { Tolerances = [new("zone", "a", canBeLost, [], new string[stayDown])] };
+
+        Assert.Equal(answer, StatusTolerances.AnswerFor(new("a", 1, 1, keepsQuorum), status));
+    }
+
     [Fact]
     public void Addresses_of_IPv6_and_what_nodes_say_of_themselves_are_not_taken_for_markup()
     {
