@@ -175,18 +175,19 @@ public static class KubeletHost
         };
         await using var csi = new CsiHost(options.NodeName, paths, plugins, client, objects, events, time, loggers);
         var volumeHealth = new VolumeHealth(events, time) { Abnormal = () => csi.Upkeep.Abnormal, IsPaused = () => options.IsAutomationPaused() || !IsOn(FailoverSwitch.VolumeRemounts) };
+        var quotas = new VolumeQuotas(new ProjectQuotas(paths.LocalVolumes), events);
+        var directories = new LocalVolumeDirectories(paths.LocalVolumes, diskBudget) { Quotas = quotas };
+        var localVolumes = new LocalVolumeProvisioner(
+            options.NodeName, directories, persistent, client, informers, events, time, loggers.CreateLogger<LocalVolumeProvisioner>(), AllocatedIn);
+        long AllocatedIn(string path) => DiskUsage.AllocatedIn(path, time.GetUtcNow()).Bytes;
         var volumes = new VolumeManager(
             paths, new VolumePayload(objects, () => allocatable) { Certificates = podCertificates, TrustBundles = trustBundles },
             persistent, allocatable[Api.Models.Core.V1.ResourceName.Memory].LongValue, time, loggers.CreateLogger<VolumeManager>())
         {
             Drivers = csi.Volumes,
             Health = volumeHealth,
-            Local = new LocalVolumeMounts(paths, events),
+            Local = new LocalVolumeMounts(paths, events) { Sizes = new(quotas, directories, paths, localVolumes.Find) },
         };
-        var directories = new LocalVolumeDirectories(paths.LocalVolumes, diskBudget);
-        var localVolumes = new LocalVolumeProvisioner(
-            options.NodeName, directories, persistent, client, informers, events, time, loggers.CreateLogger<LocalVolumeProvisioner>(), AllocatedIn);
-        long AllocatedIn(string path) => DiskUsage.AllocatedIn(path, time.GetUtcNow()).Bytes;
         var statuses = new StatusManager(client, checkpoints, time, loggers.CreateLogger<StatusManager>());
         var allocations = new Allocations(store, loggers.CreateLogger<Allocations>());
         var admission = new PodAdmission(node.NewNode(), allocatable, new Sysctls(options.AllowedUnsafeSysctls), new AppArmor(), client, statuses, allocations)
@@ -375,7 +376,7 @@ public static class KubeletHost
         });
         await using var quiescer = new Quiescer(pods.Find, cgroups.PodCgroup, cri, freezer, new HookRunner(cri, store, events), time);
         var usage = new UsageReader(options.NodeName, cri, cgroups, machine, time);
-        var volumeMetrics = new VolumeMetrics(metrics, persistent, paths, time) { OfDrivers = () => csi.Upkeep.Usage, DirectoryOf = volumes.Local.DirectoryOf };
+        var volumeMetrics = new VolumeMetrics(metrics, persistent, paths, time) { OfDrivers = () => csi.Upkeep.Usage, DirectoryOf = volumes.Local.DirectoryOf, Quotas = quotas };
         var filling = new LocalVolumeFilling(persistent, paths, events, time);
         volumeMetrics.Counted = () => filling.Check(Running(), claim => volumeMetrics.LastCount(claim)?.Figures);
         var endpoints = new KubeletEndpoints(

@@ -19,6 +19,9 @@ public static class LocalVolumes
     /// <summary>Annotation of a claim: who is to make a volume for it.</summary>
     public const string WantedOf = "volume.kubernetes.io/storage-provisioner";
 
+    /// <summary>Annotation of a volume: "true" or "false", whether a project quota limits it to its capacity.</summary>
+    public const string EnforceSize = "trireme.dev/enforce-size";
+
     /// <summary>Selectable field of claims and volumes: the node that makes or holds the volume.</summary>
     public const string NodeField = $"metadata.annotations[{VolumeClaims.SelectedNode}]";
 

@@ -67,6 +67,8 @@ internal sealed class VolumeMetrics(MetricsRegistry metrics, IPersistentVolumes 
         }
     }
 
+    public Volumes.Local.VolumeQuotas? Quotas { get; init; }
+
     private long[] Figures(HostVolume volume)
     {
         if (DirectoryOf(volume) is not { } directory)
@@ -82,7 +84,8 @@ internal sealed class VolumeMetrics(MetricsRegistry metrics, IPersistentVolumes 
                 return [bytes, bytes - freeBytes, freeBytes, files, files - freeFiles, freeFiles];
             }
 
-            var used = DiskUsage.SizeOf(volume.Path);
+            // A quota also counts files that are deleted but open, and space that is only reserved.
+            var used = Quotas?.UsageOf(volume.Path) is { } quota ? new DiskAmount(quota.Bytes, quota.Files) : DiskUsage.SizeOf(volume.Path);
             return [volume.CapacityBytes, used.Bytes, Math.Clamp(volume.CapacityBytes - used.Bytes, 0, freeBytes), used.Files + freeFiles, used.Files, freeFiles];
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)

@@ -1,5 +1,6 @@
 using Trireme.Kubelet.Disk;
 using Trireme.Kubelet.Os;
+using Trireme.Kubelet.Volumes.Local;
 
 namespace Trireme.Kubelet.Volumes;
 
@@ -8,6 +9,8 @@ namespace Trireme.Kubelet.Volumes;
 /// <param name="budget">Shares their disk.</param>
 internal sealed class LocalVolumeDirectories(string parent, DiskBudget budget)
 {
+    public VolumeQuotas? Quotas { get; init; }
+
     public string PathOf(string volume) => Path.Combine(parent, volume);
 
     /// <inheritdoc cref="DiskBudget.SpareBytes"/>
@@ -35,7 +38,11 @@ internal sealed class LocalVolumeDirectories(string parent, DiskBudget budget)
 
     /// <summary>Removes what pods have put into a volume, and the directory; false when something had to stay.</summary>
     /// <exception cref="IOException">The directory cannot be read.</exception>
-    public bool TryRemove(string volume) => Removal.TryRemove(PathOf(volume));
+    public bool TryRemove(string volume)
+    {
+        Quotas?.Forget(PathOf(volume));
+        return Removal.TryRemove(PathOf(volume));
+    }
 
     private string EnsureParent()
     {

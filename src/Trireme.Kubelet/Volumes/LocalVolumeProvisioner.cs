@@ -63,8 +63,11 @@ internal sealed class LocalVolumeProvisioner
 
     public IReclaimable Trash => _deleted;
 
+    /// <summary>One of this node's volumes; null for any other.</summary>
+    public PersistentVolume? Find(string volume) => _volumes.Indexer.Get(null, volume);
+
     /// <summary>The capacity of one of this node's volumes; null for any other.</summary>
-    public Api.Quantity? CapacityOf(string volume) => _volumes.Indexer.Get(null, volume)?.Spec?.Capacity?.GetValueOrDefault("storage");
+    public Api.Quantity? CapacityOf(string volume) => Find(volume)?.Spec?.Capacity?.GetValueOrDefault("storage");
 
     /// <summary>Works until cancelled.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
@@ -177,6 +180,7 @@ internal sealed class LocalVolumeProvisioner
         {
             var volume = LocalVolumes.Make(claim, _node, path, storageClass!.ReclaimPolicy ?? PersistentVolumeReclaimPolicy.Delete);
             volume.Spec!.MountOptions = storageClass.MountOptions;
+            _directories.Quotas?.Adopt(volume);
             await _client.CreateAsync(volume, cancellationToken);
             _events.Event(claim, "Normal", "ProvisioningSucceeded", $"Successfully provisioned volume {name}");
         }

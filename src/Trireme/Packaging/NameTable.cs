@@ -67,6 +67,12 @@ internal static class NameTable
             "guides/storage.md"
         ),
         new(
+            "trireme.dev/enforce-size",
+            "PersistentVolume",
+            "`true` limits an older local volume to its size, and `false` lifts the limit",
+            "guides/storage.md"
+        ),
+        new(
             "trireme.dev/acme",
             "Ingress, Gateway",
             "`false` orders no certificate. `http-01` does not use the DNS provider",

@@ -38,6 +38,7 @@ internal sealed class DirectoryGrowth(
     /// <summary>Records the size that a claim has been granted.</summary>
     public void Record(string volume, Quantity size)
     {
+        directories.Quotas?.Raise(directories.PathOf(volume), size.LongValue);
         _sizes[volume] = size;
         volumes.Resize(volume, size.LongValue);
     }

@@ -34,6 +34,11 @@ internal sealed class LocalVolumeExpansion(
             .InUse.Where(mount => mount.Volume.IsManaged)
             .DistinctBy(mount => mount.Volume.Claim)
             .ToLookup(IsProvisioned);
+        foreach (var mount in managed[true])
+        {
+            await (mounts.Sizes?.WhileMountedAsync(mount.Volume) ?? Task.CompletedTask).WaitAsync(cancellationToken);
+        }
+
         foreach (var mount in managed[false].Concat(Directories?.FindChanged([.. managed[true]]) ?? []))
         {
             try

@@ -26,6 +26,8 @@ internal sealed class LocalVolumeMounts(KubeletPaths paths, IEventRecorder? even
 
     public IEnumerable<LocalMount> InUse => _inUse.Values;
 
+    public SizeEnforcement? Sizes { get; init; }
+
     /// <summary>Where the volume's files are; null for a device that is not mounted.</summary>
     public string? DirectoryOf(HostVolume volume) =>
         IsDeviceToMount(volume) ? InUse.FirstOrDefault(mount => mount.Volume == volume)?.Path : volume.Path;
@@ -61,6 +63,7 @@ internal sealed class LocalVolumeMounts(KubeletPaths paths, IEventRecorder? even
 
         if (source is { IsManaged: true, IsBlock: false } && !isDevice && !_inUse.ContainsKey((pod.Uid(), name)))
         {
+            await (Sizes?.BeforeMountAsync(source, cancellationToken) ?? Task.CompletedTask);
             ShowInPodDirectory(pod, source);
         }
 
