@@ -7,7 +7,6 @@ namespace Trireme.Cluster;
 /// <summary>Files that only root may read, replaced as a whole: a reader or a power cut sees the old content or the new, never a part.</summary>
 public static partial class PrivateFile
 {
-    private const UnixFileMode OwnerOnly = UnixFileMode.UserRead | UnixFileMode.UserWrite;
     private const int CloseOnExec = 0x80000; // O_CLOEXEC, the same on every architecture that .NET runs on
 
     /// <summary>Writes <paramref name="content"/> beside <paramref name="path"/>, flushes it to the disk and renames it into place.</summary>
@@ -15,36 +14,8 @@ public static partial class PrivateFile
     /// <param name="content">The whole content.</param>
     /// <param name="durable">False leaves out the flush, for files that can be made again.</param>
     /// <exception cref="IOException">The disk is full or broken; the old content stands.</exception>
-    public static void Write(string path, ReadOnlySpan<byte> content, bool durable = false)
-    {
-        var directory = Path.GetDirectoryName(path)!;
-        CreateDirectory(directory);
-        var temporary = $"{path}.{Environment.ProcessId}.{Environment.CurrentManagedThreadId}.tmp";
-        try
-        {
-            var options = new FileStreamOptions { Mode = FileMode.Create, Access = FileAccess.Write, UnixCreateMode = OwnerOnly, BufferSize = 0 };
-            using (var stream = new FileStream(temporary, options))
-            {
-                stream.Write(content);
-                if (durable)
-                {
-                    DiskSync.Flush(stream);
-                }
-            }
-
-            File.Move(temporary, path, overwrite: true);
-        }
-        catch
-        {
-            File.Delete(temporary); // what a full disk took of it is the last that it needs
-            throw;
-        }
-
-        if (durable)
-        {
-            FlushDirectory(directory);
-        }
-    }
+    public static void Write(string path, ReadOnlySpan<byte> content, bool durable = false) =>
+        AtomicFile.Write(path, content, durable, AtomicFile.OwnerOnly);
 
     /// <inheritdoc cref="Write(string, ReadOnlySpan{byte}, bool)"/>
     public static void Write(string path, string content, bool durable = false) =>
@@ -84,31 +55,11 @@ public static partial class PrivateFile
     public static FileStream Lock(string path)
     {
         var stream = new FileStream(
-            path, new FileStreamOptions { Mode = FileMode.OpenOrCreate, Access = FileAccess.ReadWrite, Share = FileShare.None, BufferSize = 0, UnixCreateMode = OwnerOnly });
+            path, new FileStreamOptions { Mode = FileMode.OpenOrCreate, Access = FileAccess.ReadWrite, Share = FileShare.None, BufferSize = 0, UnixCreateMode = AtomicFile.OwnerOnly });
 
         // An earlier version made it for all to read.
-        File.SetUnixFileMode(stream.SafeFileHandle, OwnerOnly);
+        File.SetUnixFileMode(stream.SafeFileHandle, AtomicFile.OwnerOnly);
         return stream;
-    }
-
-    /// <summary>Gives a file or directory another name, which a power cut right afterwards does not take away. What has the name is replaced if it is a file.</summary>
-    /// <exception cref="IOException">The disk is broken, or the other place is on another one.</exception>
-    public static void MoveDurably(string from, string to)
-    {
-        if (Directory.Exists(from))
-        {
-            Directory.Move(from, to);
-        }
-        else
-        {
-            File.Move(from, to, overwrite: true);
-        }
-
-        FlushDirectory(Path.GetDirectoryName(to)!);
-        if (Path.GetDirectoryName(from) != Path.GetDirectoryName(to))
-        {
-            FlushDirectory(Path.GetDirectoryName(from)!);
-        }
     }
 
     /// <summary>Makes a directory that only root may enter; an existing one keeps its mode.</summary>
@@ -127,9 +78,6 @@ public static partial class PrivateFile
             Flush(path, DiskSync.TryFlush);
         }
     }
-
-    // The new name is in the directory, which has a place of its own on the disk: without this a power cut may bring the old file back, or none.
-    private static void FlushDirectory(string path) => Flush(path, DiskSync.TryFlush);
 
     private static void Flush(string path, Func<SafeFileHandle, int> sync)
     {

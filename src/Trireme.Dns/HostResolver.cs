@@ -1,4 +1,5 @@
 using System.Net;
+using System.Text;
 using Microsoft.Extensions.Logging;
 using Trireme.Component.Resolver;
 using Trireme.Primitives;
@@ -38,13 +39,8 @@ public static class HostResolver
             {
                 if (Read([source()]) is { Count: > 0 } servers && !servers.SequenceEqual(Read([target])))
                 {
-                    Directory.CreateDirectory(Path.GetDirectoryName(target)!);
-                    await File.WriteAllLinesAsync(
-                        target + ".new",
-                        servers.Select(server => $"nameserver {server}"),
-                        cancellationToken
-                    );
-                    File.Move(target + ".new", target, overwrite: true);
+                    var text = string.Concat(servers.Select(server => $"nameserver {server}\n"));
+                    AtomicFile.Write(target, Encoding.UTF8.GetBytes(text), durable: false);
                 }
 
                 lastError = null;

@@ -20,13 +20,11 @@ public static partial class DiskSync
 
     /// <summary>Waits until the file is on the disk. A pipe, or a file system without fsync, is no error.</summary>
     /// <exception cref="IOException">The data may be lost. Its HResult is the errno.</exception>
-    public static void Flush(SafeFileHandle file, string name)
-    {
-        if (TryFlush(file) is not (0 or InvalidArgument or NotSupported) and var errno)
-        {
-            throw new IOException($"cannot sync {name}: {Marshal.GetPInvokeErrorMessage(errno)}", errno);
-        }
-    }
+    public static void Flush(SafeFileHandle file, string name) => Check(TryFlush(file), name);
+
+    /// <summary>Makes a directory's entries survive a power cut. A file system without fsync is no error.</summary>
+    /// <exception cref="IOException">They may be lost. Its HResult is the errno.</exception>
+    public static void FlushDirectory(string path) => Check(TryFlushDirectory(path), path);
 
     /// <summary>Returns the errno, or 0.</summary>
     public static int TryFlush(SafeFileHandle file)
@@ -52,6 +50,14 @@ public static partial class DiskSync
 
         using var handle = new SafeFileHandle(descriptor, ownsHandle: true);
         return TryFlush(handle);
+    }
+
+    private static void Check(int errno, string name)
+    {
+        if (errno is not (0 or InvalidArgument or NotSupported))
+        {
+            throw new IOException($"cannot sync {name}: {Marshal.GetPInvokeErrorMessage(errno)}", errno);
+        }
     }
 
     [LibraryImport("libc", EntryPoint = "open", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]

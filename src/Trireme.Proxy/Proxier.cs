@@ -410,7 +410,7 @@ public sealed class Proxier(
                 return null;
             }
 
-            StateFile.Write(path, content);
+            AtomicFile.Write(path, content, durable: false);
             return null;
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)

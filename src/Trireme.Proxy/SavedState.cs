@@ -1,6 +1,7 @@
 using System.Net;
 using System.Text;
 using Trireme.Component.Kernel;
+using Trireme.Primitives;
 using Trireme.Proxy.Nftables;
 using Trireme.Proxy.PodNetwork;
 using Trireme.Proxy.Services;
@@ -74,15 +75,15 @@ internal sealed class SavedState(string? folder, IHostTools host)
         try
         {
             var script = Encoding.UTF8.GetBytes(rules().ToScript());
-            StateFile.Write(Path.Combine(folder, Rules), script);
+            AtomicFile.Write(Path.Combine(folder, Rules), script, durable: false);
             if (routes is not null)
             {
                 var batch = NodeRoutes.ToBatch(routes);
-                StateFile.Write(Path.Combine(folder, Routes), Encoding.UTF8.GetBytes(batch));
+                AtomicFile.Write(Path.Combine(folder, Routes), Encoding.UTF8.GetBytes(batch), durable: false);
                 _savedRoutes = batch;
             }
 
-            StateFile.Write(Path.Combine(folder, Inputs), inputs.ToJson(script));
+            AtomicFile.Write(Path.Combine(folder, Inputs), inputs.ToJson(script), durable: false);
             return null;
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)

@@ -74,17 +74,8 @@ public sealed partial record ClientDirectory(string Root, VolumeHandle Volume)
     public static string? FindAddress(string text) =>
         AddressPattern().Match(text) is { Success: true } match ? match.Value : null;
 
-    public void SaveAddress(string address)
-    {
-        var path = Path.Combine(Root, "address");
-        using (var file = File.Create(path + ".tmp"))
-        {
-            file.Write(Encoding.ASCII.GetBytes(address));
-            DiskSync.Flush(file);
-        }
-
-        File.Move(path + ".tmp", path, overwrite: true);
-    }
+    public void SaveAddress(string address) =>
+        AtomicFile.Write(Path.Combine(Root, "address"), Encoding.ASCII.GetBytes(address), durable: true);
 
     /// <summary>The path of the client's block device, if it has one.</summary>
     public string? FindDevice()

@@ -45,7 +45,7 @@ public sealed class DirectoryTarget(string path, TimeProvider time, TimeSpan? ti
                 await _guard.CallAsync(() => DiskSync.Flush(file), cancellationToken);
             }
 
-            await _guard.CallAsync(() => PrivateFile.MoveDurably(partial, Path.Combine(path, name)), cancellationToken);
+            await _guard.CallAsync(() => AtomicFile.Move(partial, Path.Combine(path, name)), cancellationToken);
         }
         catch (Exception e) when (e is not StalledException)
         {

@@ -1,4 +1,5 @@
 using System.Globalization;
+using Trireme.Primitives;
 
 namespace Trireme.Cluster.Daemons;
 
@@ -55,7 +56,7 @@ internal sealed class MonitorStore(CephDirectory directory, string node, LocalDa
                 durable: true
             );
             PrivateFile.CreateDirectory(Path.GetDirectoryName(Data)!);
-            PrivateFile.MoveDurably(staging, Data);
+            AtomicFile.Move(staging, Data);
         }
 
         await daemons.EnableAsync(_daemon, cancellationToken);
@@ -95,7 +96,7 @@ internal sealed class MonitorStore(CephDirectory directory, string node, LocalDa
             var former = Path.Combine(directory.Root, "mon.removed");
             await daemons.StopAsync(_daemon, cancellationToken);
             LocalDaemons.DeleteDirectory(former);
-            PrivateFile.MoveDurably(Data, former);
+            AtomicFile.Move(Data, former);
         }
     }
 

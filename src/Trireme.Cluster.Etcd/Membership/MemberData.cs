@@ -1,4 +1,5 @@
 using System.Globalization;
+using Trireme.Primitives;
 
 namespace Trireme.Cluster.Membership;
 
@@ -57,7 +58,7 @@ internal static class MemberData
         PrivateFile.Write(directory.EtcdRestoring, $"{command}\n{former}\n", durable: true);
         var hadData = MoveAside(directory, former);
         PrivateFile.CreateDirectory(directory.Etcd);
-        PrivateFile.MoveDurably(replacement, MemberOf(directory));
+        AtomicFile.Move(replacement, MemberOf(directory));
         Promise(directory);
         File.Delete(directory.EtcdRejoining);
         File.Delete(directory.EtcdRestoring);
@@ -70,7 +71,7 @@ internal static class MemberData
         if (File.Exists(directory.EtcdRestoring) && !Directory.Exists(MemberOf(directory))
             && File.ReadLines(directory.EtcdRestoring).ElementAtOrDefault(1) is { } former && Directory.Exists(former))
         {
-            PrivateFile.MoveDurably(former, MemberOf(directory));
+            AtomicFile.Move(former, MemberOf(directory));
         }
     }
 
@@ -138,7 +139,7 @@ internal static class MemberData
         if (hasData)
         {
             PrivateFile.CreateDirectory(directory.Former);
-            PrivateFile.MoveDurably(MemberOf(directory), former);
+            AtomicFile.Move(MemberOf(directory), former);
         }
 
         File.Delete(directory.EtcdVotes);

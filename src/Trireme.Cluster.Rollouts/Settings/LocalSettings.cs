@@ -253,7 +253,7 @@ internal sealed class LocalSettings(MachineDirectory directory)
             {
                 // A plain delete could be lost in a power failure.
                 var removed = Path.Combine(directory.Root, "settings.removed");
-                PrivateFile.MoveDurably(path, removed);
+                AtomicFile.Move(path, removed);
                 File.Delete(removed);
             }
         }

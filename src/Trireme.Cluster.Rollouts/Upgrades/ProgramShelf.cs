@@ -33,29 +33,14 @@ public sealed class ProgramShelf(MachineDirectory directory)
     {
         var path = PathOf(program);
         PrivateFile.CreateDirectory(directory.Programs);
-        PrivateFile.CreateDirectory(Path.GetDirectoryName(path)!);
-        var temporary = $"{path}.{Environment.ProcessId}.tmp";
-        try
+        using var file = new AtomicFile(path, durable: true, AtomicFile.OwnerOnly | UnixFileMode.UserExecute);
+        var found = await CopyAsync(content, file.Stream, cancellationToken);
+        if (found != program.Digits)
         {
-            var options = new FileStreamOptions { Mode = FileMode.Create, Access = FileAccess.Write, UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute };
-            await using (var file = new FileStream(temporary, options))
-            {
-                var found = await CopyAsync(content, file, cancellationToken);
-                if (found != program.Digits)
-                {
-                    throw new PhaseException($"Binary checksum mismatch (expected {program.Short}, got {found[..12]}): it is damaged or was modified in transit");
-                }
-
-                DiskSync.Flush(file);
-            }
-
-            PrivateFile.MoveDurably(temporary, path);
+            throw new PhaseException($"Binary checksum mismatch (expected {program.Short}, got {found[..12]}): it is damaged or was modified in transit");
         }
-        catch
-        {
-            File.Delete(temporary);
-            throw;
-        }
+
+        file.Commit();
     }
 
     /// <summary>Takes in the program in a file of this machine, unless it is here.</summary>

@@ -1,6 +1,7 @@
 using System.Runtime.InteropServices;
 using System.Security.Cryptography;
 using Trireme.Api;
+using Trireme.Primitives;
 using Trireme.Primitives.Processes;
 
 namespace Trireme.Cluster.Images;
@@ -39,14 +40,13 @@ public static class TriremeImages
         var pause = new ImageContent(PauseReference, ["/pause"], [new ImageFile("pause", PauseProgram.Build(architecture), Executable: true)]);
         var trireme = await ContentOfAsync(program, cancellationToken);
 
-        Directory.CreateDirectory(Path.GetDirectoryName(Path.GetFullPath(path))!);
-        var temporary = $"{path}.{Environment.ProcessId}";
-        await using (var stream = File.Create(temporary))
+        // Durable, because the key must not vouch for an archive that a power cut has emptied.
+        using (var archive = new AtomicFile(path, durable: true))
         {
-            ImageArchive.Write(stream, architecture, pause, trireme);
+            ImageArchive.Write(archive.Stream, architecture, pause, trireme);
+            archive.Commit();
         }
 
-        File.Move(temporary, path, overwrite: true);
         await File.WriteAllTextAsync(keyFile, key, cancellationToken);
     }
 

@@ -9,13 +9,10 @@ namespace Trireme.Component.Checkpoints;
 /// <param name="key">Encrypts their contents; null leaves them plain.</param>
 public sealed class CheckpointStore(string directory, CheckpointKey? key = null)
 {
-    private const UnixFileMode FileMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
-    private const UnixFileMode DirectoryMode = FileMode | UnixFileMode.UserExecute;
-
     /// <summary>Called when the disk has refused a write.</summary>
     public Action? WriteFailed { get; init; }
 
-    /// <summary>Writes a file and makes it durable before the old content is given up.</summary>
+    /// <summary>Replaces a file durably.</summary>
     /// <param name="name">Path below the store's directory.</param>
     /// <param name="content">The whole content.</param>
     /// <exception cref="IOException">It cannot be written, or the name leads out of its place.</exception>
@@ -24,31 +21,13 @@ public sealed class CheckpointStore(string directory, CheckpointKey? key = null)
         var path = PathOf(name) ?? throw new IOException($"{name} is not a valid checkpoint name");
         try
         {
-            Replace(path, key is null ? content : key.Seal(name, content));
+            AtomicFile.Write(path, key is null ? content : key.Seal(name, content), durable: true, AtomicFile.OwnerOnly);
         }
         catch (IOException)
         {
             WriteFailed?.Invoke();
             throw;
         }
-    }
-
-    private static void Replace(string path, ReadOnlySpan<byte> content)
-    {
-        Directory.CreateDirectory(Path.GetDirectoryName(path)!, DirectoryMode);
-        var temporary = $"{path}.{Environment.CurrentManagedThreadId}.tmp";
-        using (var file = new FileStream(temporary, new FileStreamOptions
-        {
-            Mode = System.IO.FileMode.Create,
-            Access = FileAccess.Write,
-            UnixCreateMode = FileMode,
-        }))
-        {
-            file.Write(content);
-            DiskSync.Flush(file);
-        }
-
-        File.Move(temporary, path, overwrite: true);
     }
 
     /// <summary>As <see cref="Save"/>, for what can be had again: a full disk must not stop pods.</summary>
@@ -64,12 +43,6 @@ public sealed class CheckpointStore(string directory, CheckpointKey? key = null)
             return false;
         }
     }
-
-    /// <summary>Creates an empty file whose name survives a power cut; false when the disk does not take it.</summary>
-    public bool TryCreateDurably(string folder, string name) =>
-        TrySave(Path.Combine(folder, name), [])
-        && DiskSync.TryFlushDirectory(Path.Combine(directory, folder)) == 0
-        && DiskSync.TryFlushDirectory(directory) == 0;
 
     /// <summary>The content, or null when there is no such file, or the key does not open it.</summary>
     public byte[]? Load(string name)

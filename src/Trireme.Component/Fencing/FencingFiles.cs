@@ -1,6 +1,7 @@
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
+using Trireme.Primitives;
 
 namespace Trireme.Component.Fencing;
 
@@ -43,12 +44,8 @@ public sealed class FencingFiles(string directory, string bootId) : IFencingStat
         }
     }
 
-    private void Write(string name, object? value, JsonTypeInfo type)
-    {
-        var path = PathOf(name);
-        File.WriteAllBytes(path + ".tmp", JsonSerializer.SerializeToUtf8Bytes(value, type));
-        File.Move(path + ".tmp", path, overwrite: true);
-    }
+    private void Write(string name, object? value, JsonTypeInfo type) =>
+        AtomicFile.Write(PathOf(name), JsonSerializer.SerializeToUtf8Bytes(value, type), durable: false);
 }
 
 [JsonSourceGenerationOptions(

@@ -3,6 +3,7 @@ using System.Security.Cryptography;
 using System.Text;
 using Microsoft.Extensions.Logging;
 using Trireme.Api;
+using Trireme.Primitives;
 
 namespace Trireme.Ingress.Serving;
 
@@ -59,9 +60,8 @@ internal sealed class LocalPorts
 
         try
         {
-            Directory.CreateDirectory(Path.GetDirectoryName(_file)!);
-            File.WriteAllLines(_file + ".new", noted.Select(p => string.Create(CultureInfo.InvariantCulture, $"{p.Key} {p.Value}")));
-            File.Move(_file + ".new", _file, overwrite: true);
+            var text = string.Concat(noted.Select(p => string.Create(CultureInfo.InvariantCulture, $"{p.Key} {p.Value}\n")));
+            AtomicFile.Write(_file, Encoding.UTF8.GetBytes(text), durable: false);
         }
         catch (IOException e)
         {

@@ -1,9 +1,11 @@
+using System.Text;
 using System.Text.Json.Nodes;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Volumes;
 using Trireme.Kubelet.Cri.V1;
 using Trireme.Kubelet.Variables;
 using Trireme.Kubelet.Volumes;
+using Trireme.Primitives;
 using Container = Trireme.Api.Models.Core.V1.Container;
 
 namespace Trireme.Kubelet.Containers;
@@ -125,9 +127,7 @@ internal sealed class MountRestrictions(
             ["kind"] = Kind,
             ["devices"] = new JsonArray(device),
         };
-        Directory.CreateDirectory(specDirectory);
-        File.WriteAllText(file + ".tmp", spec.ToJsonString());
-        File.Move(file + ".tmp", file, overwrite: true);
+        AtomicFile.Write(file, Encoding.UTF8.GetBytes(spec.ToJsonString()), durable: false);
     }
 
     private string SpecFile(string podUid) => Path.Combine(specDirectory, $"trireme-mounts-{podUid}.json");

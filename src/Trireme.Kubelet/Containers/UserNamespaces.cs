@@ -116,14 +116,7 @@ public sealed class UserNamespaces
     private static void Write(string path, uint first)
     {
         var mapping = string.Create(CultureInfo.InvariantCulture, $$"""[{"hostId":{{first}},"containerId":0,"length":{{Length}}}]""");
-        Directory.CreateDirectory(Path.GetDirectoryName(path)!);
-        using (var file = new FileStream(path + ".new", FileMode.Create))
-        {
-            file.Write(System.Text.Encoding.UTF8.GetBytes($$"""{"uidMappings":{{mapping}},"gidMappings":{{mapping}}}"""));
-            DiskSync.Flush(file);
-        }
-
-        File.Move(path + ".new", path, overwrite: true);
+        AtomicFile.Write(path, System.Text.Encoding.UTF8.GetBytes($$"""{"uidMappings":{{mapping}},"gidMappings":{{mapping}}}"""), durable: true);
     }
 
     private static uint? Read(string path)

@@ -139,7 +139,7 @@ internal sealed class FencedPods(
     {
         foreach (var uid in pods.Where(OptsIn).Select(pod => pod.Uid()).Where(uid => !IsMarked(uid) && !IsGone(uid)))
         {
-            if (!store.TryCreateDurably(Folder, uid))
+            if (!store.TrySave(Path.Combine(Folder, uid), []))
             {
                 return false;
             }

@@ -22,9 +22,7 @@ internal sealed partial class PodFailures(KubeletPaths paths, TimeProvider time)
         if (RunsToCompletion(pod))
         {
             var content = JsonSerializer.SerializeToUtf8Bytes(failure, Json.Default.WaitingReason);
-            Task saving = BlockingCall.RunAsync(() =>
-                StoreOf(pod).TrySave(FileName, content) && DiskSync.TryFlushDirectory(paths.Pod(pod.Uid())) == 0
-            );
+            Task saving = BlockingCall.RunAsync(() => StoreOf(pod).TrySave(FileName, content));
             await saving.WaitAsync(s_timeout, time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }

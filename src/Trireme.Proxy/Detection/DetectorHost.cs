@@ -97,7 +97,7 @@ internal sealed class DetectorHost : IDisposable
     {
         if (!verdicts.IsEmpty)
         {
-            StateFile.Write(VerdictFile.DefaultPath, Encoding.UTF8.GetBytes(verdicts.ToString()));
+            AtomicFile.Write(VerdictFile.DefaultPath, Encoding.UTF8.GetBytes(verdicts.ToString()), durable: false);
         }
         else if (File.Exists(VerdictFile.DefaultPath))
         {
@@ -168,7 +168,7 @@ internal sealed class DetectorHost : IDisposable
                 Share(Avoidance.VerdictsOf(view));
                 if (_savedPath is not null && !ReferenceEquals(view, saved))
                 {
-                    StateFile.Write(_savedPath, Encoding.UTF8.GetBytes(SavedPeers.Format(view.Peers)));
+                    AtomicFile.Write(_savedPath, Encoding.UTF8.GetBytes(SavedPeers.Format(view.Peers)), durable: false);
                     saved = view;
                 }
             }

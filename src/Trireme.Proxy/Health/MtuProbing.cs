@@ -1,4 +1,5 @@
 using System.Text;
+using Trireme.Primitives;
 using Trireme.Proxy.PodNetwork;
 
 namespace Trireme.Proxy.Health;
@@ -31,7 +32,7 @@ internal sealed class MtuProbing(string? stateFolder, string root = "/proc/sys")
             _isOurs = isNeeded;
             if (isNeeded && _marker is not null)
             {
-                StateFile.Write(_marker, Encoding.UTF8.GetBytes(BootId));
+                AtomicFile.Write(_marker, Encoding.UTF8.GetBytes(BootId), durable: false);
             }
             else if (File.Exists(_marker))
             {

@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Net;
 using System.Text;
 using Trireme.Api.Validation;
+using Trireme.Primitives;
 
 namespace Trireme.Proxy.LoadBalancing;
 
@@ -43,7 +44,7 @@ internal sealed class SavedOffers(string? folder, TimeProvider time)
         if (folder is not null)
         {
             var text = string.Concat(lines.Select(l => string.Create(CultureInfo.InvariantCulture, $"{l.Address} {l.Number} {l.Flag}\n")));
-            StateFile.Write(Path.Combine(folder, name), Encoding.UTF8.GetBytes(text));
+            AtomicFile.Write(Path.Combine(folder, name), Encoding.UTF8.GetBytes(text), durable: false);
         }
     }
 }

@@ -331,7 +331,7 @@ public sealed class OverlayKeeper
         {
             if (_file is not null && text != _saved)
             {
-                StateFile.Write(_file, Encoding.UTF8.GetBytes(text), durable: true);
+                AtomicFile.Write(_file, Encoding.UTF8.GetBytes(text), durable: true);
                 _saved = text;
             }
 

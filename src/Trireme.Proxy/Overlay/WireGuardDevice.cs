@@ -88,10 +88,7 @@ internal sealed class WireGuardDevice(string name, string? folder)
             return;
         }
 
-        Directory.CreateDirectory(Path.GetDirectoryName(path)!);
-        using var file = new FileStream(path, new FileStreamOptions { Mode = FileMode.Create, Access = FileAccess.Write, UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite });
-        file.Write(Encoding.ASCII.GetBytes(secret.ToString()));
-        DiskSync.Flush(file);
+        AtomicFile.Write(path, Encoding.ASCII.GetBytes(secret.ToString()), durable: true, AtomicFile.OwnerOnly);
     }
 
     private async Task<bool> MakeAsync(CancellationToken cancellationToken) =>

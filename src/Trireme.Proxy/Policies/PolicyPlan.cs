@@ -1,5 +1,6 @@
 using System.Text.Json;
 using System.Text.Json.Serialization;
+using Trireme.Primitives;
 
 namespace Trireme.Proxy.Policies;
 
@@ -67,7 +68,7 @@ internal sealed class SavedPlan(string? folder)
             else
             {
                 // A file that a power cut has left empty would leave the pods open.
-                StateFile.Write(_path, content, durable: true);
+                AtomicFile.Write(_path, content, durable: true);
             }
 
             _saved = content;

@@ -11,35 +11,21 @@ internal static class SnapshotFile
     public static async Task<long> WriteAsync(EtcdChannel channel, string path, Action<long>? progress, CancellationToken cancellationToken)
     {
         const long Step = 16 << 20;
-        var partial = $"{path}.part";
-        try
+        using var file = new AtomicFile(path, durable: true, AtomicFile.OwnerOnly);
+        using var call = channel.Maintenance.Snapshot(new SnapshotRequest(), cancellationToken: cancellationToken);
+        while (await call.ResponseStream.MoveNext(cancellationToken))
         {
-            await using (var file = new FileStream(
-                partial, new FileStreamOptions { Mode = FileMode.Create, Access = FileAccess.ReadWrite, Share = FileShare.Read, UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite }))
+            var before = file.Stream.Position;
+            await file.Stream.WriteAsync(call.ResponseStream.Current.Blob.Memory, cancellationToken);
+            if (before / Step != file.Stream.Position / Step)
             {
-                using var call = channel.Maintenance.Snapshot(new SnapshotRequest(), cancellationToken: cancellationToken);
-                while (await call.ResponseStream.MoveNext(cancellationToken))
-                {
-                    var before = file.Position;
-                    await file.WriteAsync(call.ResponseStream.Current.Blob.Memory, cancellationToken);
-                    if (before / Step != file.Position / Step)
-                    {
-                        progress?.Invoke(file.Position);
-                    }
-                }
-
-                await CheckAsync(file, cancellationToken);
-                DiskSync.Flush(file);
+                progress?.Invoke(file.Stream.Position);
             }
+        }
 
-            File.Move(partial, path, overwrite: true);
-            return new FileInfo(path).Length;
-        }
-        catch
-        {
-            File.Delete(partial);
-            throw;
-        }
+        await CheckAsync(file.Stream, cancellationToken);
+        file.Commit();
+        return new FileInfo(path).Length;
     }
 
     private static async Task CheckAsync(FileStream file, CancellationToken cancellationToken)

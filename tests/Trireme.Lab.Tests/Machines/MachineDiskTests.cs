@@ -1,4 +1,5 @@
 using Trireme.Lab.Machines;
+using Trireme.Primitives;
 using Trireme.TestKit;
 
 namespace Trireme.Lab.Tests.Machines;
@@ -54,6 +55,28 @@ public sealed class MachineDiskTests : IAsyncLifetime
         Assert.Equal("kept\n", await File.ReadAllTextAsync(Path.Combine(Machine.DataDirectory, "synced"), Cancelled));
         await Machine.ReviveAsync(Cancelled);
         Assert.Equal("from beforekept\nagain", await RunAsync("echo again >> unsynced; cat before synced unsynced"));
+    }
+
+    [Theory]
+    [InlineData("before", false)]
+    [InlineData("new/folders/file", false)]
+    [InlineData("moved", true)]
+    public async Task A_durable_file_survives_a_power_cut(string name, bool isMoved)
+    {
+        await RunAsync("true");
+        var (path, control) = (Path.Combine(Machine.DataDirectory, name), Path.Combine(Machine.DataDirectory, "control"));
+        AtomicFile.Write(isMoved ? path + ".first" : path, "kept"u8, durable: true);
+        if (isMoved)
+        {
+            AtomicFile.Move(path + ".first", path);
+        }
+
+        // The journal may happen to record the name of this file, but its content stays in memory.
+        AtomicFile.Write(control, "lost"u8, durable: false);
+        await MachinePower.CutWithDisksAsync([Machine], Cancelled);
+
+        Assert.Equal("kept", await File.ReadAllTextAsync(path, Cancelled));
+        Assert.Equal("", File.Exists(control) ? await File.ReadAllTextAsync(control, Cancelled) : "");
     }
 
     [Fact]

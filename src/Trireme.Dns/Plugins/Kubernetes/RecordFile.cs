@@ -47,16 +47,8 @@ internal static class RecordFile
             }
         }
 
-        var bytes = content.ToArray();
-        var temporary = path + ".new";
-        using (var file = new FileStream(temporary, FileMode.Create, FileAccess.Write))
-        {
-            file.Write(bytes);
-            file.Write(SHA256.HashData(bytes));
-            DiskSync.Flush(file);
-        }
-
-        File.Move(temporary, path, overwrite: true);
+        content.Write(SHA256.HashData(content.ToArray()));
+        AtomicFile.Write(path, content.ToArray(), durable: true);
     }
 
     /// <summary>What was saved; null when there is nothing or nothing usable.</summary>

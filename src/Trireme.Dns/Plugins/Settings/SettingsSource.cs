@@ -100,14 +100,7 @@ internal sealed class SettingsSource(
 
         try
         {
-            Directory.CreateDirectory(directory!);
-            using (var file = File.Create(_file + ".new"))
-            {
-                file.Write(_applied);
-                DiskSync.Flush(file);
-            }
-
-            File.Move(_file + ".new", _file!, overwrite: true);
+            AtomicFile.Write(_file!, _applied, durable: true);
             IsUnsaved = false;
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)

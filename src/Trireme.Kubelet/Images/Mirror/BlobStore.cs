@@ -58,36 +58,23 @@ internal sealed partial class BlobStore(string containerdDirectory, string direc
     public async Task WriteAsync(Blob blob, Stream content, CancellationToken cancellationToken)
     {
         CreateDirectory();
-        var path = PathOf(directory, blob.Digest);
-        var temporary = $"{path}.{Guid.NewGuid():N}";
-        try
+        using var file = new AtomicFile(PathOf(directory, blob.Digest), durable: true);
+        using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
+        var buffer = new byte[64 * 1024];
+        for (var left = blob.Size; left > 0; left -= buffer.Length)
         {
-            using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
-            await using (var file = File.Create(temporary))
-            {
-                var buffer = new byte[64 * 1024];
-                for (var left = blob.Size; left > 0; left -= buffer.Length)
-                {
-                    var chunk = buffer.AsMemory(0, (int)Math.Min(left, buffer.Length));
-                    await content.ReadExactlyAsync(chunk, cancellationToken);
-                    hash.AppendData(chunk.Span);
-                    await file.WriteAsync(chunk, cancellationToken);
-                }
-
-                DiskSync.Flush(file);
-            }
-
-            if (Blob.Algorithm + Convert.ToHexStringLower(hash.GetHashAndReset()) != blob.Digest)
-            {
-                throw new IOException($"the content of {blob.Digest} does not match its digest");
-            }
-
-            File.Move(temporary, path, overwrite: true);
+            var chunk = buffer.AsMemory(0, (int)Math.Min(left, buffer.Length));
+            await content.ReadExactlyAsync(chunk, cancellationToken);
+            hash.AppendData(chunk.Span);
+            await file.Stream.WriteAsync(chunk, cancellationToken);
         }
-        finally
+
+        if (Blob.Algorithm + Convert.ToHexStringLower(hash.GetHashAndReset()) != blob.Digest)
         {
-            File.Delete(temporary);
+            throw new IOException($"the content of {blob.Digest} does not match its digest");
         }
+
+        file.Commit();
     }
 
     /// <summary>Deletes all other blobs and their partial downloads. containerd's are not touched.</summary>
@@ -96,7 +83,7 @@ internal sealed partial class BlobStore(string containerdDirectory, string direc
         var needed = blobs.Select(b => b.Digest).ToHashSet(StringComparer.Ordinal);
         foreach (var file in Directory.Exists(directory) ? Directory.GetFiles(directory) : [])
         {
-            if (!needed.Contains(Blob.Algorithm + Path.GetFileNameWithoutExtension(file)))
+            if (!needed.Contains(Blob.Algorithm + Path.GetFileName(file).Split('.')[0]))
             {
                 File.Delete(file);
             }
