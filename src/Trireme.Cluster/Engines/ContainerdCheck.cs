@@ -1,4 +1,5 @@
 using System.Text.RegularExpressions;
+using Tomlyn.Model;
 using Trireme.Cluster.Images;
 using Trireme.Primitives.Processes;
 
@@ -7,6 +8,8 @@ namespace Trireme.Cluster.Engines;
 /// <summary>Asks containerd whether it can run pods with its configuration.</summary>
 internal sealed partial class ContainerdCheck(MachineDirectory directory, EngineChoice engines, TimeProvider time)
 {
+    private const string RuntimePlugin = "io.containerd.cri.v1.runtime";
+
     private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(60);
 
     /// <summary>Checks the merged configuration for mistakes that would show only when a pod starts.</summary>
@@ -20,14 +23,13 @@ internal sealed partial class ContainerdCheck(MachineDirectory directory, Engine
         }
 
         // containerd 2.1 silently drops the runtimes of such a file.
-        if (
-            Array.Find(Directory.GetFiles(directory.ContainerdImports, "*.toml"), path =>
-                OldFormat().IsMatch(File.ReadAllText(path))
-            ) is
-            { } old
-        )
+        foreach (var path in Directory.GetFiles(directory.ContainerdImports, "*.toml"))
         {
-            throw new PhaseException($"{Path.GetFileName(old)} must use version 3 of containerd's format");
+            var name = Path.GetFileName(path);
+            if (Toml.Find(Toml.Parse(await File.ReadAllTextAsync(path, cancellationToken), name), "version") is 1L or 2L)
+            {
+                throw new PhaseException($"{name} must use version 3 of containerd's format");
+            }
         }
 
         string[] arguments = ["--config", directory.ContainerdConfig, "config", "dump"];
@@ -42,12 +44,7 @@ internal sealed partial class ContainerdCheck(MachineDirectory directory, Engine
             throw new PhaseException($"containerd does not know the key {unknown.Groups[1].Value}");
         }
 
-        var values = dump
-            .Output.Split('\n')
-            .Select(line => line.Split('=', 2, StringSplitOptions.TrimEntries))
-            .Where(pair => pair.Length == 2)
-            .ToLookup(pair => pair[0], pair => pair[1].Trim('\'', '"'));
-        if (Mistakes(values).FirstOrDefault() is { } mistake)
+        if (Mistakes(Toml.Parse(dump.Output, "the merged configuration")).FirstOrDefault() is { } mistake)
         {
             throw new PhaseException(mistake);
         }
@@ -78,9 +75,6 @@ internal sealed partial class ContainerdCheck(MachineDirectory directory, Engine
         throw new PhaseException($"containerd does not serve CRI with them (see {directory.LogOf("containerd")})");
     }
 
-    [GeneratedRegex(@"^[ \t]*version[ \t]*=[ \t]*[12]\b", RegexOptions.Multiline)]
-    private static partial Regex OldFormat();
-
     [GeneratedRegex("Ignoring unknown key.* key=(.+)", RegexOptions.NonBacktracking)]
     private static partial Regex UnknownKey();
 
@@ -89,44 +83,55 @@ internal sealed partial class ContainerdCheck(MachineDirectory directory, Engine
             ? $"containerd-shim-{name}-{version}"
             : runtimeType;
 
-    private IEnumerable<string> Mistakes(ILookup<string, string> values)
+    private IEnumerable<string> Mistakes(TomlTable config)
     {
-        (string Key, string Value)[] required =
+        string[] cni = ["plugins", RuntimePlugin, "cni"];
+        (string[] Path, string Value)[] required =
         [
-            ("root", $"{directory.Containerd}/root"),
-            ("state", directory.ContainerdState),
-            ("address", directory.ContainerdSocket),
-            ("conf_dir", directory.CniConfig),
-            ("sandbox", TriremeImages.PauseReference),
+            (["root"], $"{directory.Containerd}/root"),
+            (["state"], directory.ContainerdState),
+            (["grpc", "address"], directory.ContainerdSocket),
+            ([.. cni, "conf_dir"], directory.CniConfig),
+            (["plugins", "io.containerd.cri.v1.images", "pinned_images", "sandbox"], TriremeImages.PauseReference),
         ];
-        foreach (var (key, value) in required.Where(entry => !values[entry.Key].Contains(entry.Value)))
+        foreach (var (path, value) in required.Where(entry => !entry.Value.Equals(Toml.Find(config, entry.Path))))
         {
-            yield return $"{key} must remain {value}";
+            yield return $"{path[^1]} must remain {value}";
         }
 
-        if (
-            !values["bin_dirs"]
-                .Concat(values["bin_dir"])
-                .Any(v => v.Contains(directory.CniBin, StringComparison.Ordinal))
-        )
+        var plugins = Toml.Find(config, [.. cni, "bin_dirs"]) as TomlArray ?? [];
+        if (!plugins.Append(Toml.Find(config, [.. cni, "bin_dir"])).Contains(directory.CniBin))
         {
             yield return $"bin_dirs must include {directory.CniBin}";
         }
 
-        if (values["SystemdCgroup"].Contains("true"))
+        var runtimes = Toml.Find(config, "plugins", RuntimePlugin, "containerd", "runtimes") as TomlTable ?? [];
+        foreach (var mistake in runtimes.Values.SelectMany(RuntimeMistakes))
+        {
+            yield return mistake;
+        }
+    }
+
+    private IEnumerable<string> RuntimeMistakes(object runtime)
+    {
+        string Text(params string[] path) => Toml.Find(runtime, path) as string ?? "";
+
+        if (Toml.Find(runtime, "options", "SystemdCgroup") is true)
         {
             yield return "SystemdCgroup must be false, because the kubelet uses cgroupfs";
         }
 
         // A runtime_path takes the place of the shim that its runtime_type names.
-        var shims = values["runtime_type"]
-            .Zip(values["runtime_path"], (type, path) => path is "" ? ShimOf(type) : path);
-        foreach (var program in values["BinaryName"].Where(name => name.Length > 0).Concat(shims))
+        var shim = Text("runtime_path") is { Length: > 0 } given ? given : ShimOf(Text("runtime_type"));
+        if (shim.Length == 0)
         {
-            if (engines.Find(program) is null)
-            {
-                yield return program is "" ? "a runtime has no runtime_type" : $"{program} is not installed";
-            }
+            yield return "a runtime has no runtime_type";
+        }
+
+        string[] programs = [Text("options", "BinaryName"), shim];
+        foreach (var program in programs.Where(name => name.Length > 0 && engines.Find(name) is null))
+        {
+            yield return $"{program} is not installed";
         }
     }
 

@@ -28,6 +28,9 @@ public sealed class ContainerdDropInsTests
         Assert.Contains("absent is not installed", await ApplyAsync(Handler + "options.BinaryName = 'absent'"));
         Assert.Contains("cgroupfs", await ApplyAsync(Handler + "options.SystemdCgroup = true"));
         Assert.Contains("version 3", await ApplyAsync("version = 2"));
+        Assert.Contains("version 3", await ApplyAsync("'version' = 2"));
+        var swapped = $"version = 3\ngrpc.address = '{machine.Root}/s'\ndebug.address = '{machine.ContainerdSocket}'";
+        Assert.Contains("address must remain", await ApplyAsync(swapped));
         Assert.Contains("misspelled", await ApplyAsync(Handler + "misspelled = 1"));
         Assert.Equal(1, restarts);
 
