@@ -1,4 +1,4 @@
-using System.Runtime.InteropServices;
+using Trireme.Primitives;
 
 namespace Trireme.Ceph;
 
@@ -13,14 +13,11 @@ public static partial class CephExit
     {
         if (s_isLibraryLoaded)
         {
-            ExitAtOnce(code);
+            Libc.ExitAtOnce(code);
         }
 
         return code;
     }
 
     internal static void NoteUse() => s_isLibraryLoaded = true;
-
-    [LibraryImport("libc", EntryPoint = "_exit")]
-    private static partial void ExitAtOnce(int code);
 }

@@ -1,17 +1,18 @@
 using System.Runtime.InteropServices;
 using Microsoft.Win32.SafeHandles;
+using Trireme.Primitives;
 
 namespace Trireme.Ceph;
 
 /// <summary>An alias for a path that may exceed the 108 bytes of a socket address. Valid until disposed.</summary>
-public sealed partial class SocketPath : IDisposable
+public sealed class SocketPath : IDisposable
 {
     private const int PathOnlyCloseOnExec = 0x280000;
     private readonly SafeFileHandle _directory;
 
     public SocketPath(string path)
     {
-        var descriptor = Open(Path.GetDirectoryName(path)!, PathOnlyCloseOnExec);
+        var descriptor = Libc.Open(Path.GetDirectoryName(path)!, PathOnlyCloseOnExec);
         if (descriptor < 0)
         {
             throw new IOException($"cannot open the directory of {path}: {Marshal.GetLastPInvokeErrorMessage()}");
@@ -24,7 +25,4 @@ public sealed partial class SocketPath : IDisposable
     public string Value { get; }
 
     public void Dispose() => _directory.Dispose();
-
-    [LibraryImport("libc", EntryPoint = "open", StringMarshalling = StringMarshalling.Utf8, SetLastError = true)]
-    private static partial int Open(string path, int flags);
 }

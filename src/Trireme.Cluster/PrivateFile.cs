@@ -68,7 +68,7 @@ public static partial class PrivateFile
 
     /// <summary>Waits until all is on the disk that anybody has written to the file system of a directory.</summary>
     /// <exception cref="IOException">The disk is full or broken.</exception>
-    internal static void FlushFileSystem(string directory) => Flush(directory, SyncFileSystem);
+    internal static void FlushFileSystem(string directory) => Flush(directory, Libc.SyncFileSystem);
 
     /// <summary>Flushes a directory and everything in it, without waiting for other writers on the file system.</summary>
     internal static void FlushTree(string directory)
@@ -81,18 +81,10 @@ public static partial class PrivateFile
 
     private static void Flush(string path, Func<SafeFileHandle, int> sync)
     {
-        using var handle = new SafeFileHandle(Open(path, CloseOnExec), ownsHandle: true);
+        using var handle = new SafeFileHandle(Libc.Open(path, CloseOnExec), ownsHandle: true);
         if (handle.IsInvalid || sync(handle) != 0)
         {
             throw new IOException($"{path} could not be flushed to the disk: {Marshal.GetPInvokeErrorMessage(Marshal.GetLastPInvokeError())}");
         }
     }
-
-    [LibraryImport("libc", EntryPoint = "open", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
-    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
-    private static partial int Open(string path, int flags);
-
-    [LibraryImport("libc", EntryPoint = "syncfs", SetLastError = true)]
-    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
-    private static partial int SyncFileSystem(SafeFileHandle handle);
 }

@@ -32,7 +32,7 @@ public static partial class DiskSync
         int errno;
         do
         {
-            errno = FSync(file) == 0 ? 0 : Marshal.GetLastPInvokeError();
+            errno = Libc.FSync(file) == 0 ? 0 : Marshal.GetLastPInvokeError();
         } while (errno == Interrupted);
 
         return errno;
@@ -42,7 +42,7 @@ public static partial class DiskSync
     public static int TryFlushDirectory(string path)
     {
         // With the slash, a FIFO or a device is refused instead of opened.
-        var descriptor = Open(path + "/", CloseOnExec);
+        var descriptor = Libc.Open(path + "/", CloseOnExec);
         if (descriptor < 0)
         {
             return Marshal.GetLastPInvokeError();
@@ -59,12 +59,4 @@ public static partial class DiskSync
             throw new IOException($"cannot sync {name}: {Marshal.GetPInvokeErrorMessage(errno)}", errno);
         }
     }
-
-    [LibraryImport("libc", EntryPoint = "open", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
-    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
-    private static partial int Open(string path, int flags);
-
-    [LibraryImport("libc", EntryPoint = "fsync", SetLastError = true)]
-    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
-    private static partial int FSync(SafeFileHandle handle);
 }

@@ -10,14 +10,14 @@ namespace Trireme.Primitives;
 /// For loops that ask every second. <see cref="NetworkInterface"/> also reads the routes, the resolver's settings and
 /// several settings of each interface, and a node has one interface for each pod.
 /// </remarks>
-public static unsafe partial class IPv4Addresses
+public static unsafe class IPv4Addresses
 {
     private const ushort InetFamily = 2;
 
     /// <exception cref="NetworkInformationException">The kernel did not answer.</exception>
     public static List<InterfaceAddress> Read()
     {
-        if (GetAddresses(out var first) != 0)
+        if (Libc.GetAddresses(out var first) != 0)
         {
             throw new NetworkInformationException(Marshal.GetLastPInvokeError());
         }
@@ -25,7 +25,7 @@ public static unsafe partial class IPv4Addresses
         try
         {
             List<InterfaceAddress> addresses = [];
-            for (var entry = first; entry is not null; entry = entry->Next)
+            for (var entry = (Entry*)first; entry is not null; entry = entry->Next)
             {
                 if (entry->Address is not null && entry->Address->Family == InetFamily)
                 {
@@ -40,15 +40,9 @@ public static unsafe partial class IPv4Addresses
         }
         finally
         {
-            FreeAddresses(first);
+            Libc.FreeAddresses(first);
         }
     }
-
-    [LibraryImport("libc", EntryPoint = "getifaddrs", SetLastError = true)]
-    private static partial int GetAddresses(out Entry* first);
-
-    [LibraryImport("libc", EntryPoint = "freeifaddrs")]
-    private static partial void FreeAddresses(Entry* first);
 
     // The start of struct ifaddrs.
     [StructLayout(LayoutKind.Sequential)]

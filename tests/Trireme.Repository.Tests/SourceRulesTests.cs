@@ -104,6 +104,7 @@ public partial class SourceRulesTests
     [InlineData("10257", "Ports.cs")]
     [InlineData("10259", "Ports.cs")]
     [InlineData(" 6443", "Ports.cs")]
+    [InlineData("\"libc\"", "Libc.cs")]
     [InlineData("Math.Pow(2", "")] // pauses grow in Backoff
     [InlineData("/0.1.0", "")]
     [InlineData("\"1.36", "ProductVersion.cs")]

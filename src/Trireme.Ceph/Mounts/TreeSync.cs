@@ -37,7 +37,7 @@ public static partial class TreeSync
 
     private static void Sync(byte[] path)
     {
-        var descriptor = Open(path, ReadOnlyCloseOnExec);
+        var descriptor = Libc.Open(path, ReadOnlyCloseOnExec);
         using var owner = new SafeFileHandle(descriptor, ownsHandle: true);
         if (descriptor < 0 || DiskSync.TryFlush(owner) != 0)
         {
@@ -45,7 +45,4 @@ public static partial class TreeSync
             throw new IOException($"cannot sync {Encoding.UTF8.GetString(path).TrimEnd('\0')}: {reason}");
         }
     }
-
-    [LibraryImport("libc", EntryPoint = "open", SetLastError = true)]
-    private static partial int Open(byte[] path, int flags);
 }

@@ -1,4 +1,4 @@
-using System.Runtime.InteropServices;
+using Trireme.Primitives;
 
 namespace Trireme.Ceph.Mounts;
 
@@ -211,8 +211,5 @@ public static partial class VolumeCleanup
     }
 
     private static void Signal(ClientDirectory client, int signal) =>
-        client.FindProcesses().ForEach(pid => _ = Kill(pid, signal));
-
-    [LibraryImport("libc", EntryPoint = "kill")]
-    private static partial int Kill(int pid, int signal);
+        client.FindProcesses().ForEach(pid => _ = Libc.Kill(pid, signal));
 }

@@ -15,14 +15,14 @@ public enum SyncOutcome
 
 /// <summary>Writes out a volume's cached data. Some versions of <c>sync</c> and <c>dd</c> hide its errors.</summary>
 /// <param name="command">A program that calls <see cref="Serve"/> with its next argument.</param>
-public sealed partial class VolumeSync(IReadOnlyList<string> command)
+public sealed class VolumeSync(IReadOnlyList<string> command)
 {
     private const int ReadOnlyCloseOnExec = 0x80000;
 
     /// <summary>Syncs a device or the file system of a directory, and prints the errno. It may block for ever.</summary>
     public static void Serve(string path, TextWriter output)
     {
-        var descriptor = Open(path, ReadOnlyCloseOnExec);
+        var descriptor = Libc.Open(path, ReadOnlyCloseOnExec);
         if (descriptor < 0)
         {
             output.WriteLine(Marshal.GetLastPInvokeError());
@@ -52,11 +52,5 @@ public sealed partial class VolumeSync(IReadOnlyList<string> command)
     }
 
     private static int SyncAll(SafeFileHandle handle) =>
-        SyncFileSystem(handle) == 0 ? 0 : Marshal.GetLastPInvokeError();
-
-    [LibraryImport("libc", EntryPoint = "open", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
-    private static partial int Open(string path, int flags);
-
-    [LibraryImport("libc", EntryPoint = "syncfs", SetLastError = true)]
-    private static partial int SyncFileSystem(SafeFileHandle handle);
+        Libc.SyncFileSystem(handle) == 0 ? 0 : Marshal.GetLastPInvokeError();
 }

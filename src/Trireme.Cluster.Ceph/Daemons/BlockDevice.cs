@@ -8,7 +8,7 @@ using Trireme.Primitives;
 namespace Trireme.Cluster.Daemons;
 
 /// <summary>A block device, by its name in the kernel.</summary>
-internal sealed partial record BlockDevice(string Name)
+internal sealed record BlockDevice(string Name)
 {
     private const string Sysfs = "/sys/class/block";
     private const int ReadOnly = 0x80000;
@@ -60,7 +60,7 @@ internal sealed partial record BlockDevice(string Name)
         var label = new byte[magic.Length + 36];
 
         // File.OpenHandle would take an advisory lock, which conflicts with the OSD's.
-        using var handle = new SafeFileHandle(Open(path, ReadOnly), ownsHandle: true);
+        using var handle = new SafeFileHandle(Libc.Open(path, ReadOnly), ownsHandle: true);
         try
         {
             var isLabel =
@@ -163,7 +163,7 @@ internal sealed partial record BlockDevice(string Name)
 
     private SafeFileHandle OpenDevice(int flags)
     {
-        var descriptor = Open(Path, flags);
+        var descriptor = Libc.Open(Path, flags);
         if (descriptor >= 0)
         {
             return new SafeFileHandle(descriptor, ownsHandle: true);
@@ -176,7 +176,4 @@ internal sealed partial record BlockDevice(string Name)
                 : $"Cannot open {Path}: {Marshal.GetPInvokeErrorMessage(error)}"
         );
     }
-
-    [LibraryImport("libc", EntryPoint = "open", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
-    private static partial int Open(string path, int flags);
 }

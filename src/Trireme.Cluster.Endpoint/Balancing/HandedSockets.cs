@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
 using System.Runtime.InteropServices;
+using Trireme.Primitives;
 
 namespace Trireme.Cluster.Balancing;
 
@@ -11,7 +12,7 @@ namespace Trireme.Cluster.Balancing;
 /// </summary>
 /// <param name="Listeners">Listening sockets by their address.</param>
 /// <param name="Connections">Clients, each with the connection to its server. Every byte that was read from one is in the other.</param>
-internal sealed partial record HandedSockets(IReadOnlyDictionary<IPEndPoint, Socket> Listeners, IReadOnlyList<(IPEndPoint Server, Socket Client, Socket Connection)> Connections)
+internal sealed record HandedSockets(IReadOnlyDictionary<IPEndPoint, Socket> Listeners, IReadOnlyList<(IPEndPoint Server, Socket Client, Socket Connection)> Connections)
 {
     private const int SetDescriptorFlags = 2; // F_SETFD
     private const int CloseOnExec = 1; // FD_CLOEXEC
@@ -70,20 +71,12 @@ internal sealed partial record HandedSockets(IReadOnlyDictionary<IPEndPoint, Soc
 
     private static string PathIn(MachineDirectory directory) => Path.Combine(directory.Run, "sockets");
 
-    private static int Copy(Socket socket) => Duplicate(socket.SafeHandle) is >= 0 and var copy ? copy : throw new IOException(Marshal.GetPInvokeErrorMessage(Marshal.GetLastPInvokeError()));
+    private static int Copy(Socket socket) => Libc.Duplicate(socket.SafeHandle) is >= 0 and var copy ? copy : throw new IOException(Marshal.GetPInvokeErrorMessage(Marshal.GetLastPInvokeError()));
 
     private static Socket Open(string descriptor)
     {
         var number = int.Parse(descriptor, CultureInfo.InvariantCulture);
-        _ = Control(number, SetDescriptorFlags, CloseOnExec);
+        _ = Libc.Fcntl(number, SetDescriptorFlags, CloseOnExec);
         return new Socket(new SafeSocketHandle(number, ownsHandle: true));
     }
-
-    [LibraryImport("libc", EntryPoint = "dup", SetLastError = true)]
-    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
-    private static partial int Duplicate(SafeSocketHandle socket);
-
-    [LibraryImport("libc", EntryPoint = "fcntl", SetLastError = true)]
-    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
-    private static partial int Control(int descriptor, int command, int argument);
 }

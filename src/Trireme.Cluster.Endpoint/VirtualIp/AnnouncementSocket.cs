@@ -2,11 +2,12 @@ using System.Net;
 using System.Net.Sockets;
 using System.Runtime.InteropServices;
 using Trireme.Component.Links;
+using Trireme.Primitives;
 
 namespace Trireme.Cluster.VirtualIp;
 
 /// <summary>Sends gratuitous ARP on one interface. It receives nothing, so it can stay open at no cost.</summary>
-internal sealed partial class AnnouncementSocket(string device) : IDisposable
+internal sealed class AnnouncementSocket(string device) : IDisposable
 {
     private const ushort NoProtocol = 0;
 
@@ -22,12 +23,12 @@ internal sealed partial class AnnouncementSocket(string device) : IDisposable
     {
         try
         {
-            _socket ??= LinkSocket.Open(IndexOf(device), NoProtocol);
+            _socket ??= LinkSocket.Open(Libc.InterfaceIndex(device), NoProtocol);
 
             // Read each time, because a bond can change its hardware address.
             Span<byte> local = stackalloc byte[AddressLength];
             var length = local.Length;
-            if (GetLocalAddress(_socket.SafeHandle, local, ref length) != 0)
+            if (Libc.GetLocalAddress(_socket.SafeHandle, local, ref length) != 0)
             {
                 throw new SocketException();
             }
@@ -43,12 +44,4 @@ internal sealed partial class AnnouncementSocket(string device) : IDisposable
     }
 
     public void Dispose() => _socket?.Dispose();
-
-    [LibraryImport("libc", EntryPoint = "if_nametoindex", StringMarshalling = StringMarshalling.Utf8)]
-    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
-    private static partial int IndexOf(string device);
-
-    [LibraryImport("libc", EntryPoint = "getsockname", SetLastError = true)]
-    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
-    private static partial int GetLocalAddress(SafeSocketHandle socket, Span<byte> address, ref int length);
 }

@@ -1,6 +1,6 @@
-using System.Runtime.InteropServices;
 using Microsoft.Extensions.Logging;
 using Microsoft.Win32.SafeHandles;
+using Trireme.Primitives;
 
 namespace Trireme.Cluster.VirtualIp;
 
@@ -26,7 +26,7 @@ internal enum WatchdogState
 /// <param name="reload">Makes keepalived read the current configuration, which starts the script.</param>
 /// <param name="time">The clock.</param>
 /// <param name="logger">The log.</param>
-internal sealed partial class KeepalivedWatchdog(string pipePath, Action reload, TimeProvider time, ILogger logger)
+internal sealed class KeepalivedWatchdog(string pipePath, Action reload, TimeProvider time, ILogger logger)
     : IDisposable
 {
     private const int WriteOnlyNonBlockingCloseOnExec = 1 | 0x800 | 0x80000;
@@ -122,8 +122,8 @@ internal sealed partial class KeepalivedWatchdog(string pipePath, Action reload,
     // Opening and writing both fail while the FIFO has no reader.
     private bool TrySend(char pulse)
     {
-        _pipe ??= new SafeFileHandle(Open(pipePath, WriteOnlyNonBlockingCloseOnExec), ownsHandle: true);
-        if (!_pipe.IsInvalid && Write(_pipe, [(byte)pulse], 1) == 1)
+        _pipe ??= new SafeFileHandle(Libc.Open(pipePath, WriteOnlyNonBlockingCloseOnExec), ownsHandle: true);
+        if (!_pipe.IsInvalid && Libc.Write(_pipe, [(byte)pulse], 1) == 1)
         {
             return true;
         }
@@ -132,12 +132,4 @@ internal sealed partial class KeepalivedWatchdog(string pipePath, Action reload,
         _pipe = null;
         return false;
     }
-
-    [LibraryImport("libc", EntryPoint = "open", StringMarshalling = StringMarshalling.Utf8)]
-    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
-    private static partial int Open(string path, int flags);
-
-    [LibraryImport("libc", EntryPoint = "write")]
-    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
-    private static partial nint Write(SafeFileHandle file, ReadOnlySpan<byte> bytes, nint count);
 }

@@ -2,7 +2,7 @@ using System.Buffers.Binary;
 using System.Net;
 using System.Net.NetworkInformation;
 using System.Net.Sockets;
-using System.Runtime.InteropServices;
+using Trireme.Primitives;
 
 namespace Trireme.Cluster.VirtualIp;
 
@@ -93,7 +93,7 @@ internal static partial class VrrpProbe
             ?? throw new SocketException((int)SocketError.AddressNotAvailable);
 
         // .NET opens raw sockets only for the protocols that it knows.
-        var descriptor = OpenSocket(isIPv4 ? 2 : 10, RawCloseOnExec, Protocol);
+        var descriptor = Libc.Socket(isIPv4 ? 2 : 10, RawCloseOnExec, Protocol);
         var socket = descriptor >= 0 ? new Socket(new SafeSocketHandle(descriptor, true)) : throw new SocketException();
         try
         {
@@ -128,8 +128,4 @@ internal static partial class VrrpProbe
             .GetIPProperties()
             .GetIPv6Properties()
             .Index;
-
-    [LibraryImport("libc", EntryPoint = "socket", SetLastError = true)]
-    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
-    private static partial int OpenSocket(int family, int type, int protocol);
 }

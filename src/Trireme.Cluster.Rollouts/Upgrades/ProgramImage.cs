@@ -1,5 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.InteropServices;
+using Trireme.Primitives;
 
 namespace Trireme.Cluster.Upgrades;
 
@@ -14,11 +15,7 @@ public static partial class ProgramImage
     public static void Become(string path, IReadOnlyList<string> arguments)
     {
         string?[] words = [path, .. arguments, null];
-        _ = Execv(path, words);
+        _ = Libc.Execv(path, words);
         throw new IOException($"{path} cannot be started: {Marshal.GetLastPInvokeErrorMessage()}");
     }
-
-    [LibraryImport("libc", EntryPoint = "execv", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
-    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
-    private static partial int Execv(string path, string?[] arguments);
 }

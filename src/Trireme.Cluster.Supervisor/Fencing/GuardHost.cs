@@ -1,4 +1,3 @@
-using System.Runtime.InteropServices;
 using Microsoft.Extensions.Logging;
 using Trireme.Cluster.Watchdogs;
 using Trireme.Component.Fencing;
@@ -30,7 +29,7 @@ public static partial class GuardHost
     )
     {
         // Paging in from a slow disk could miss a feed. Without the privilege the guard is still safe.
-        _ = LockMemory(LockUsedPages);
+        _ = Libc.LockMemory(LockUsedPages);
         using var single = PrivateFile.Lock(Path.Combine(directory.Run, Name + ".lock"));
         using var watchdog = MachineWatchdog.Create();
         var state = new FencingFiles(directory.Run, BootClock.ReadBootId());
@@ -66,8 +65,4 @@ public static partial class GuardHost
             await Task.Delay(s_period, time, CancellationToken.None);
         }
     }
-
-    [LibraryImport("libc", EntryPoint = "mlockall")]
-    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
-    private static partial int LockMemory(int flags);
 }

@@ -1,11 +1,11 @@
 using System.Globalization;
-using System.Runtime.InteropServices;
 using Trireme.Component.Resources;
+using Trireme.Primitives;
 
 namespace Trireme.Cluster.Fencing;
 
 /// <summary>Kills pods through their cgroups, without the kubelet or the container runtime.</summary>
-internal sealed partial class PodKiller(Cgroup root)
+internal sealed class PodKiller(Cgroup root)
 {
     private const int KillSignal = 9;
     private static readonly string[] s_parents = ["/kubepods", "/kubepods/burstable", "/kubepods/besteffort"];
@@ -44,7 +44,7 @@ internal sealed partial class PodKiller(Cgroup root)
             // A process of another PID namespace is listed as 0, which would signal our own process group.
             foreach (var pid in processes.Where(pid => pid > 1))
             {
-                _ = Kill(pid, KillSignal);
+                _ = Libc.Kill(pid, KillSignal);
             }
 
             return processes.Count == 0;
@@ -55,8 +55,4 @@ internal sealed partial class PodKiller(Cgroup root)
             return false;
         }
     }
-
-    [LibraryImport("libc", EntryPoint = "kill")]
-    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
-    private static partial int Kill(int pid, int signal);
 }

@@ -1,5 +1,5 @@
-using System.Runtime.InteropServices;
 using Trireme.Component.Mounts;
+using Trireme.Primitives;
 
 namespace Trireme.Cluster.Fencing;
 
@@ -8,13 +8,13 @@ namespace Trireme.Cluster.Fencing;
 /// volume once another node has it. If unmounting hangs or fails, the watchdog resets the machine.
 /// </summary>
 /// <param name="kubeletRoot">The kubelet's directory, without symbolic links.</param>
-internal sealed partial class VolumeUnmounter(string kubeletRoot)
+internal sealed class VolumeUnmounter(string kubeletRoot)
 {
     private const int NoFollow = 8;
 
     /// <summary>True when nothing is left to unmount.</summary>
     public bool TryUnmount(string uid) =>
-        Plan(File.ReadLines("/proc/self/mountinfo"), uid).TrueForAll(path => Unmount(path, NoFollow) == 0);
+        Plan(File.ReadLines("/proc/self/mountinfo"), uid).TrueForAll(path => Libc.Unmount(path, NoFollow) == 0);
 
     /// <summary>The paths to unmount. The pod's volume comes last, so that a retry still finds the device.</summary>
     internal List<string> Plan(IEnumerable<string> mountInfo, string uid)
@@ -48,8 +48,4 @@ internal sealed partial class VolumeUnmounter(string kubeletRoot)
         fields is [.., "-", _, var source, _] && IsIn(source, "/dev/");
 
     private static bool IsIn(string path, string directory) => path.StartsWith(directory, StringComparison.Ordinal);
-
-    [LibraryImport("libc", EntryPoint = "umount2", StringMarshalling = StringMarshalling.Utf8)]
-    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
-    private static partial int Unmount(string path, int flags);
 }

@@ -2,13 +2,14 @@ using System.ComponentModel;
 using System.Globalization;
 using System.Runtime.InteropServices;
 using Trireme.Cluster.Engines;
+using Trireme.Primitives;
 
 namespace Trireme.Cluster.Supervision;
 
 /// <summary>A process as the kernel names it: a process id is reused, id and start time together are not.</summary>
 /// <param name="Pid">Process id.</param>
 /// <param name="StartTime">Clock ticks since boot at which it started (field 22 of <c>/proc/PID/stat</c>).</param>
-internal readonly partial record struct LinuxProcess(int Pid, long StartTime)
+internal readonly record struct LinuxProcess(int Pid, long StartTime)
 {
     private const int PidfdOpen = 434; // the same number on every architecture
     private const short PollIn = 1;
@@ -26,7 +27,7 @@ internal readonly partial record struct LinuxProcess(int Pid, long StartTime)
     {
         foreach (var thread in Directory.EnumerateDirectories("/proc/self/task"))
         {
-            _ = SetPriority(0, int.Parse(Path.GetFileName(thread), CultureInfo.InvariantCulture), nice);
+            _ = Libc.SetPriority(0, int.Parse(Path.GetFileName(thread), CultureInfo.InvariantCulture), nice);
         }
     }
 
@@ -70,7 +71,7 @@ internal readonly partial record struct LinuxProcess(int Pid, long StartTime)
             return false;
         }
 
-        if (Kill(Pid, (int)signal) == 0)
+        if (Libc.Kill(Pid, (int)signal) == 0)
         {
             return true;
         }
@@ -99,7 +100,7 @@ internal readonly partial record struct LinuxProcess(int Pid, long StartTime)
 
     private void WaitForExit()
     {
-        var descriptor = (int)SystemCall(PidfdOpen, Pid, 0);
+        var descriptor = (int)Libc.SystemCall(PidfdOpen, Pid, 0);
         if (descriptor < 0)
         {
             return; // gone already; kernels before 5.3, which have no pidfd, are not supported
@@ -107,10 +108,10 @@ internal readonly partial record struct LinuxProcess(int Pid, long StartTime)
 
         try
         {
-            var poll = new PollDescriptor { Descriptor = descriptor, Events = PollIn };
+            var poll = new PollDescriptor(descriptor, PollIn);
             while (IsAlive)
             {
-                if (Poll(ref poll, 1, -1) < 0 && Marshal.GetLastPInvokeError() != Interrupted)
+                if (Libc.Poll(ref poll, 1, -1) < 0 && Marshal.GetLastPInvokeError() != Interrupted)
                 {
                     return;
                 }
@@ -118,12 +119,12 @@ internal readonly partial record struct LinuxProcess(int Pid, long StartTime)
         }
         finally
         {
-            _ = Close(descriptor);
+            _ = Libc.Close(descriptor);
         }
     }
 
     /// <summary>Lets the kernel forget this process, which has ended. For those that this one started when it was another program: nobody else waits for them.</summary>
-    public void Reap() => _ = WaitPid(Pid, 0, NoHang);
+    public void Reap() => _ = Libc.WaitPid(Pid, 0, NoHang);
 
     private static (long? StartTime, char State) ReadStat(int pid)
     {
@@ -141,36 +142,4 @@ internal readonly partial record struct LinuxProcess(int Pid, long StartTime)
         var fields = stat[(stat.LastIndexOf(')') + 2)..].Split(' ');
         return (long.Parse(fields[19], CultureInfo.InvariantCulture), fields[0][0]);
     }
-
-    [StructLayout(LayoutKind.Sequential)]
-    private struct PollDescriptor
-    {
-        public int Descriptor;
-        public short Events;
-        public short Returned;
-    }
-
-    [LibraryImport("libc", EntryPoint = "setpriority")]
-    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
-    private static partial int SetPriority(int which, int who, int nice);
-
-    [LibraryImport("libc", EntryPoint = "kill", SetLastError = true)]
-    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
-    private static partial int Kill(int pid, int signal);
-
-    [LibraryImport("libc", EntryPoint = "syscall", SetLastError = true)]
-    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
-    private static partial nint SystemCall(nint number, nint first, nint second);
-
-    [LibraryImport("libc", EntryPoint = "waitpid")]
-    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
-    private static partial int WaitPid(int pid, nint status, int options);
-
-    [LibraryImport("libc", EntryPoint = "poll", SetLastError = true)]
-    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
-    private static partial int Poll(ref PollDescriptor descriptors, nuint count, int timeoutMs);
-
-    [LibraryImport("libc", EntryPoint = "close", SetLastError = true)]
-    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
-    private static partial int Close(int descriptor);
 }

@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Runtime.InteropServices;
 using System.Security.Cryptography;
 using Trireme.Component.Mounts;
+using Trireme.Primitives;
 
 namespace Trireme.Cluster.Engines;
 
@@ -18,7 +19,7 @@ namespace Trireme.Cluster.Engines;
 /// Components are started by way of <c>current</c>: a new set counts from their next start on.
 /// </remarks>
 /// <param name="Root">Its path, absolute.</param>
-public sealed partial record EngineFolder(string Root)
+public sealed record EngineFolder(string Root)
 {
     /// <summary>The folder of this host; the variable <c>TRIREME_ENGINES</c> names another.</summary>
     public static EngineFolder Default() => new(Given() ?? "/var/lib/trireme-engines");
@@ -138,7 +139,9 @@ public sealed partial record EngineFolder(string Root)
     {
         File.Delete(path + ".new");
         File.CreateSymbolicLink(path + ".new", set);
-        if (Rename(path + ".new", path) != 0)
+
+        // .NET moves no link to a directory over another.
+        if (Libc.Rename(path + ".new", path) != 0)
         {
             throw new IOException($"{path} cannot be replaced: {Marshal.GetLastPInvokeErrorMessage()}");
         }
@@ -165,8 +168,4 @@ public sealed partial record EngineFolder(string Root)
             }
         }
     }
-
-    // .NET moves no link to a directory over another.
-    [LibraryImport("libc", EntryPoint = "rename", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
-    private static partial int Rename(string from, string to);
 }

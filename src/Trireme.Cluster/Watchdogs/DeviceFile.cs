@@ -1,11 +1,12 @@
 using System.Runtime.InteropServices;
 using System.Text;
 using Microsoft.Win32.SafeHandles;
+using Trireme.Primitives;
 
 namespace Trireme.Cluster.Watchdogs;
 
 /// <summary>A device or named pipe, open for writing. It never blocks; errors are <see cref="IOException"/>.</summary>
-internal sealed partial class DeviceFile : IDisposable
+internal sealed class DeviceFile : IDisposable
 {
     private const int WriteOnly = 0x1;
     private const int NonBlocking = 0x800;
@@ -17,7 +18,7 @@ internal sealed partial class DeviceFile : IDisposable
     public DeviceFile(string path)
     {
         _path = path;
-        var descriptor = Open(path, WriteOnly | NonBlocking | CloseOnExec);
+        var descriptor = Libc.Open(path, WriteOnly | NonBlocking | CloseOnExec);
         Check(descriptor, "open");
         _handle = new SafeFileHandle(descriptor, ownsHandle: true);
     }
@@ -25,13 +26,13 @@ internal sealed partial class DeviceFile : IDisposable
     public void Write(string text)
     {
         var bytes = Encoding.ASCII.GetBytes(text);
-        Check(Write(_handle, bytes, bytes.Length), "write to");
+        Check(Libc.Write(_handle, bytes, bytes.Length), "write to");
     }
 
     /// <summary>Sends an ioctl, and returns the first integer of its argument as the kernel left it.</summary>
     public int Control(uint request, Span<int> argument, string action)
     {
-        Check(Ioctl(_handle, request, argument), action);
+        Check(Libc.Ioctl(_handle, request, argument), action);
         return argument[0];
     }
 
@@ -45,16 +46,4 @@ internal sealed partial class DeviceFile : IDisposable
             throw new IOException($"cannot {action} {_path}: {error}");
         }
     }
-
-    [LibraryImport("libc", EntryPoint = "open", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
-    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
-    private static partial int Open(string path, int flags);
-
-    [LibraryImport("libc", EntryPoint = "write", SetLastError = true)]
-    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
-    private static partial nint Write(SafeHandle file, ReadOnlySpan<byte> bytes, nint count);
-
-    [LibraryImport("libc", EntryPoint = "ioctl", SetLastError = true)]
-    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
-    private static partial int Ioctl(SafeHandle file, nuint request, Span<int> argument);
 }

@@ -1,5 +1,6 @@
 using System.ComponentModel;
 using System.Runtime.InteropServices;
+using Trireme.Primitives;
 
 namespace Trireme.Component.Fencing;
 
@@ -9,7 +10,7 @@ public static partial class BootClock
     private const int BootTime = 7;
 
     public static TimeSpan Now() =>
-        GetTime(BootTime, out var now) == 0
+        Libc.GetTime(BootTime, out var now) == 0
             ? new TimeSpan((now.Seconds * TimeSpan.TicksPerSecond) + (now.Nanoseconds / TimeSpan.NanosecondsPerTick))
             : throw new Win32Exception(Marshal.GetLastPInvokeError());
 
@@ -20,16 +21,5 @@ public static partial class BootClock
         var stat = File.ReadAllText("/proc/1/stat");
         var started = stat[(stat.LastIndexOf(')') + 2)..].Split(' ')[StartTimeField];
         return $"{File.ReadAllText("/proc/sys/kernel/random/boot_id").Trim()}-{started}";
-    }
-
-    [LibraryImport("libc", EntryPoint = "clock_gettime", SetLastError = true)]
-    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
-    private static partial int GetTime(int clock, out TimeSpec time);
-
-    [StructLayout(LayoutKind.Sequential)]
-    private struct TimeSpec
-    {
-        public nint Seconds;
-        public nint Nanoseconds;
     }
 }

@@ -1,5 +1,6 @@
 using System.Runtime.InteropServices;
 using Microsoft.Win32.SafeHandles;
+using Trireme.Primitives;
 
 namespace Trireme.Component.Files;
 
@@ -17,7 +18,7 @@ public static partial class FileData
         var extents = new List<(long, long)>();
         for (long offset = 0; offset < length; )
         {
-            var start = Seek(file, offset, SeekData);
+            var start = Libc.Seek(file, offset, SeekData);
             if (start < 0 && Marshal.GetLastPInvokeError() != NoMoreData)
             {
                 return [(0, length)];
@@ -29,7 +30,7 @@ public static partial class FileData
             }
 
             // tar needs whole blocks, and the file may be changing.
-            var end = Seek(file, start, SeekHole);
+            var end = Libc.Seek(file, start, SeekHole);
             var takesRest = end <= start || extents.Count == MaxExtents;
             offset = takesRest ? length : Math.Min((end + 511) / 512 * 512, length);
             extents.Add((start, offset - start));
@@ -42,14 +43,14 @@ public static partial class FileData
     public static void CleanPages(SafeFileHandle file)
     {
         const uint WaitAndWrite = 3;
-        _ = SyncRange(file, 0, 0, WaitAndWrite);
+        _ = Libc.SyncRange(file, 0, 0, WaitAndWrite);
     }
 
     /// <summary>Makes a file share another's blocks, at once. False where the file system cannot, as on ext4.</summary>
     public static bool TryClone(SafeFileHandle source, SafeFileHandle target)
     {
         const nuint Clone = 0x40049409;
-        return Control(target, Clone, source) == 0;
+        return Libc.Ioctl(target, Clone, source) == 0;
     }
 
     /// <exception cref="IOException">Something on the directory's file system could not be written.</exception>
@@ -57,21 +58,9 @@ public static partial class FileData
     {
         using var held = HeldFile.Open(directory);
         using var opened = held.OpenForBackup();
-        if (SyncFileSystem(opened) != 0)
+        if (Libc.SyncFileSystem(opened) != 0)
         {
             throw new IOException($"Cannot flush {directory}: {Marshal.GetLastPInvokeErrorMessage()}");
         }
     }
-
-    [LibraryImport("libc", EntryPoint = "lseek", SetLastError = true)]
-    private static partial long Seek(SafeFileHandle file, long offset, int whence);
-
-    [LibraryImport("libc", EntryPoint = "sync_file_range")]
-    private static partial int SyncRange(SafeFileHandle file, long offset, long length, uint flags);
-
-    [LibraryImport("libc", EntryPoint = "ioctl")]
-    private static partial int Control(SafeFileHandle file, nuint request, SafeFileHandle argument);
-
-    [LibraryImport("libc", EntryPoint = "syncfs", SetLastError = true)]
-    private static partial int SyncFileSystem(SafeFileHandle file);
 }

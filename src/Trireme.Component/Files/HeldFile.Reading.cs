@@ -1,7 +1,9 @@
 using System.Buffers;
+using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 using Microsoft.Win32.SafeHandles;
 using Trireme.Component.Resources;
+using Trireme.Primitives;
 
 namespace Trireme.Component.Files;
 
@@ -14,7 +16,8 @@ public sealed partial class HeldFile
     {
         const int NoFollowOrItself = 0x1100;
         const uint BasicFields = 0x7ff;
-        if (Statx(Descriptor, ref name[0], NoFollowOrItself, BasicFields, out var status) == 0)
+        FileStatus status = default;
+        if (Libc.Statx(Descriptor, ref name[0], NoFollowOrItself, BasicFields, ref Unsafe.As<FileStatus, long>(ref status)) == 0)
         {
             return status;
         }
@@ -28,7 +31,7 @@ public sealed partial class HeldFile
     {
         const int NoLink = 22;
         var target = new byte[4096];
-        var length = (int)ReadLinkAt(Descriptor, ref name[0], ref target[0], (nuint)target.Length);
+        var length = (int)Libc.ReadLinkAt(Descriptor, ref name[0], ref target[0], (nuint)target.Length);
         if (length >= 0)
         {
             return target[..length];
@@ -52,7 +55,7 @@ public sealed partial class HeldFile
         const int NotSupported = 95;
         const int MaxBytes = 64 << 10;
         var (path, attributes) = (Terminated(Path), new List<(byte[], byte[])>());
-        var length = (int)ListAttributes(ref path[0], ref path[0], 0);
+        var length = (int)Libc.ListAttributes(ref path[0], ref path[0], 0);
         if (length <= 0)
         {
             var error = Marshal.GetLastPInvokeError();
@@ -64,11 +67,11 @@ public sealed partial class HeldFile
         var names = buffer.Memory.Span[..MaxBytes];
         var value = buffer.Memory.Span[MaxBytes..];
         var totalBytes = 0;
-        length = Math.Max(0, (int)ListAttributes(ref path[0], ref names[0], MaxBytes));
+        length = Math.Max(0, (int)Libc.ListAttributes(ref path[0], ref names[0], MaxBytes));
         foreach (var range in names[..length].TrimEnd((byte)0).Split((byte)0))
         {
             byte[] name = [.. names[range], 0];
-            if ((int)GetAttribute(ref path[0], ref name[0], ref value[0], MaxBytes) is >= 0 and var size)
+            if ((int)Libc.GetAttribute(ref path[0], ref name[0], ref value[0], MaxBytes) is >= 0 and var size)
             {
                 attributes.Add((name[..^1], value[..size].ToArray()));
                 totalBytes += size;
@@ -82,16 +85,4 @@ public sealed partial class HeldFile
 
         return attributes;
     }
-
-    [LibraryImport("libc", EntryPoint = "statx", SetLastError = true)]
-    private static partial int Statx(int directory, ref byte name, int flags, uint mask, out FileStatus status);
-
-    [LibraryImport("libc", EntryPoint = "readlinkat", SetLastError = true)]
-    private static partial nint ReadLinkAt(int directory, ref byte name, ref byte target, nuint size);
-
-    [LibraryImport("libc", EntryPoint = "listxattr", SetLastError = true)]
-    private static partial nint ListAttributes(ref byte path, ref byte names, nuint size);
-
-    [LibraryImport("libc", EntryPoint = "getxattr", SetLastError = true)]
-    private static partial nint GetAttribute(ref byte path, ref byte name, ref byte value, nuint size);
 }

@@ -2,6 +2,7 @@ using System.Runtime.InteropServices;
 using System.Text;
 using Microsoft.Win32.SafeHandles;
 using Trireme.Component.Resources;
+using Trireme.Primitives;
 
 namespace Trireme.Component.Files;
 
@@ -110,7 +111,7 @@ public sealed partial class HeldFile : IDisposable
         var buffer = GC.AllocateUninitializedArray<byte>(32 * 1024);
         while (true)
         {
-            var size = (int)GetDirectoryEntries((int)readable.DangerousGetHandle(), ref buffer[0], (nuint)buffer.Length);
+            var size = (int)Libc.GetDirectoryEntries((int)readable.DangerousGetHandle(), ref buffer[0], (nuint)buffer.Length);
             if (size < 0)
             {
                 throw Failure(Path, Marshal.GetLastPInvokeError());
@@ -137,7 +138,7 @@ public sealed partial class HeldFile : IDisposable
     public void ChangeGroup(byte[] name, long group)
     {
         const int noFollowOrItself = 0x1100;
-        if (ChangeOwnerAt(Descriptor, ref name[0], uint.MaxValue, (uint)group, noFollowOrItself) != 0 && Marshal.GetLastPInvokeError() is var error and not NotThere)
+        if (Libc.ChangeOwnerAt(Descriptor, ref name[0], uint.MaxValue, (uint)group, noFollowOrItself) != 0 && Marshal.GetLastPInvokeError() is var error and not NotThere)
         {
             throw Failure(Text(name), error);
         }
@@ -147,12 +148,12 @@ public sealed partial class HeldFile : IDisposable
     public int Remove(byte[] name, bool directory)
     {
         const int removeDirectory = 0x200;
-        return UnlinkAt(Descriptor, ref name[0], directory ? removeDirectory : 0) == 0 ? 0 : Marshal.GetLastPInvokeError();
+        return Libc.UnlinkAt(Descriptor, ref name[0], directory ? removeDirectory : 0) == 0 ? 0 : Marshal.GetLastPInvokeError();
     }
 
     /// <summary>Moves an entry into another directory and returns the kernel's error number; 0 when it is there.</summary>
     public int Move(byte[] name, HeldFile directory, byte[] newName) =>
-        RenameAt(Descriptor, ref name[0], directory.Descriptor, ref newName[0]) == 0 ? 0 : Marshal.GetLastPInvokeError();
+        Libc.RenameAt(Descriptor, ref name[0], directory.Descriptor, ref newName[0]) == 0 ? 0 : Marshal.GetLastPInvokeError();
 
     public void Dispose() => _handle.Dispose();
 
@@ -167,32 +168,9 @@ public sealed partial class HeldFile : IDisposable
     private static SafeFileHandle? Open(int directory, byte[] path, ulong flags, ulong resolve, out int error)
     {
         const int openat2 = 437; // The same on every architecture.
-        var how = new OpenHow { Flags = flags | CloseOnExec, Resolve = resolve };
-        var descriptor = SystemCall(openat2, directory, ref path[0], ref how, HowSize);
+        var how = new OpenHow(flags | CloseOnExec, Mode: 0, resolve);
+        var descriptor = Libc.SystemCall(openat2, directory, ref path[0], ref how, HowSize);
         error = descriptor < 0 ? Marshal.GetLastPInvokeError() : 0;
         return descriptor < 0 ? null : new SafeFileHandle(descriptor, ownsHandle: true);
-    }
-
-    [LibraryImport("libc", EntryPoint = "syscall", SetLastError = true)]
-    private static partial nint SystemCall(nint number, nint directory, ref byte path, ref OpenHow how, nuint size);
-
-    [LibraryImport("libc", EntryPoint = "getdents64", SetLastError = true)]
-    private static partial nint GetDirectoryEntries(int directory, ref byte buffer, nuint size);
-
-    [LibraryImport("libc", EntryPoint = "fchownat", SetLastError = true)]
-    private static partial int ChangeOwnerAt(int directory, ref byte name, uint user, uint group, int flags);
-
-    [LibraryImport("libc", EntryPoint = "unlinkat", SetLastError = true)]
-    private static partial int UnlinkAt(int directory, ref byte name, int flags);
-
-    [LibraryImport("libc", EntryPoint = "renameat", SetLastError = true)]
-    private static partial int RenameAt(int directory, ref byte name, int newDirectory, ref byte newName);
-
-    [StructLayout(LayoutKind.Sequential)]
-    private struct OpenHow
-    {
-        public ulong Flags;
-        public ulong Mode;
-        public ulong Resolve;
     }
 }

@@ -1,5 +1,6 @@
 using System.Runtime.ExceptionServices;
 using System.Runtime.InteropServices;
+using Trireme.Primitives;
 
 namespace Trireme.Component.Kernel;
 
@@ -22,7 +23,7 @@ public static partial class ForeignNetwork
             {
                 using var file = File.OpenHandle(namespaceFile);
                 result =
-                    SetNamespace(file, NewNetwork) == 0
+                    Libc.SetNamespace(file, NewNetwork) == 0
                         ? code()
                         : throw new IOException(
                             $"cannot enter {namespaceFile}: {Marshal.GetLastPInvokeErrorMessage()}"
@@ -38,8 +39,4 @@ public static partial class ForeignNetwork
         failure?.Throw();
         return result;
     }
-
-    [LibraryImport("libc", EntryPoint = "setns", SetLastError = true)]
-    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
-    private static partial int SetNamespace(SafeHandle file, int kind);
 }

@@ -1,10 +1,11 @@
 using System.Runtime.InteropServices;
 using Microsoft.Win32.SafeHandles;
+using Trireme.Primitives;
 
 namespace Trireme.Component.Kernel;
 
 /// <summary>A netlink(7) socket on which the kernel queues notifications until they are read. Not thread-safe.</summary>
-internal sealed partial class NetlinkSubscription : IDisposable
+internal sealed class NetlinkSubscription : IDisposable
 {
     private const int AfNetlink = 16;
     private const int RawNonBlockingCloseOnExec = 3 | 0x800 | 0x80000;
@@ -25,14 +26,14 @@ internal sealed partial class NetlinkSubscription : IDisposable
     /// <exception cref="IOException">The kernel refused the subscription.</exception>
     public NetlinkSubscription(int protocol, uint groups, int queueBytes)
     {
-        var descriptor = Socket(AfNetlink, RawNonBlockingCloseOnExec, protocol);
+        var descriptor = Libc.Socket(AfNetlink, RawNonBlockingCloseOnExec, protocol);
         _socket =
             descriptor < 0
                 ? throw new IOException(Marshal.GetLastPInvokeErrorMessage())
                 : new SafeFileHandle(descriptor, ownsHandle: true);
-        if (SetOption(_socket, SolSocket, ReceiveBufferForce, in queueBytes, sizeof(int)) != 0)
+        if (Libc.SetOption(_socket, SolSocket, ReceiveBufferForce, in queueBytes, sizeof(int)) != 0)
         {
-            _ = SetOption(_socket, SolSocket, ReceiveBuffer, in queueBytes, sizeof(int));
+            _ = Libc.SetOption(_socket, SolSocket, ReceiveBuffer, in queueBytes, sizeof(int));
         }
 
         // struct sockaddr_nl: family, padding, port ID, groups.
@@ -42,7 +43,7 @@ internal sealed partial class NetlinkSubscription : IDisposable
             .. new byte[6],
             .. BitConverter.GetBytes(groups),
         ];
-        if (Bind(_socket, address, address.Length) != 0)
+        if (Libc.Bind(_socket, address, address.Length) != 0)
         {
             var error = Marshal.GetLastPInvokeErrorMessage();
             _socket.Dispose();
@@ -56,7 +57,7 @@ internal sealed partial class NetlinkSubscription : IDisposable
         var isComplete = true;
         while (true)
         {
-            var received = (int)Receive(_socket, _buffer, _buffer.Length, 0);
+            var received = (int)Libc.Receive(_socket, _buffer, _buffer.Length, 0);
             if (received < 0 && Marshal.GetLastPInvokeError() == NoBufferSpace)
             {
                 isComplete = false;
@@ -88,7 +89,7 @@ internal sealed partial class NetlinkSubscription : IDisposable
         MemoryMarshal.Write(message, message.Length);
         MemoryMarshal.Write(message.AsSpan(4), type);
         MemoryMarshal.Write(message.AsSpan(6), flags);
-        if (Send(_socket, message, message.Length, 0) < 0)
+        if (Libc.Send(_socket, message, message.Length, 0) < 0)
         {
             return Marshal.GetLastPInvokeError();
         }
@@ -105,7 +106,7 @@ internal sealed partial class NetlinkSubscription : IDisposable
     }
 
     /// <summary>Has the kernel limit a dump by the attributes of its request.</summary>
-    public bool TryEnableDumpFilters() => SetOption(_socket, SolNetlink, StrictCheck, 1, sizeof(int)) == 0;
+    public bool TryEnableDumpFilters() => Libc.SetOption(_socket, SolNetlink, StrictCheck, 1, sizeof(int)) == 0;
 
     /// <summary>Formats an attribute whose length is a multiple of four.</summary>
     public static byte[] Attribute(ushort type, ReadOnlySpan<byte> value) =>
@@ -131,19 +132,4 @@ internal sealed partial class NetlinkSubscription : IDisposable
     public void Dispose() => _socket.Dispose();
 
     private static int Align(int length) => (length + 3) & ~3;
-
-    [LibraryImport("libc", EntryPoint = "socket", SetLastError = true)]
-    private static partial int Socket(int domain, int type, int protocol);
-
-    [LibraryImport("libc", EntryPoint = "setsockopt")]
-    private static partial int SetOption(SafeFileHandle socket, int level, int name, in int value, int length);
-
-    [LibraryImport("libc", EntryPoint = "bind", SetLastError = true)]
-    private static partial int Bind(SafeFileHandle socket, ReadOnlySpan<byte> address, int length);
-
-    [LibraryImport("libc", EntryPoint = "send", SetLastError = true)]
-    private static partial nint Send(SafeFileHandle socket, ReadOnlySpan<byte> buffer, nint length, int flags);
-
-    [LibraryImport("libc", EntryPoint = "recv", SetLastError = true)]
-    private static partial nint Receive(SafeFileHandle socket, Span<byte> buffer, nint length, int flags);
 }

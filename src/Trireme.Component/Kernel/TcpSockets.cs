@@ -2,6 +2,7 @@ using System.Buffers.Binary;
 using System.Net;
 using System.Runtime.InteropServices;
 using Microsoft.Win32.SafeHandles;
+using Trireme.Primitives;
 
 namespace Trireme.Component.Kernel;
 
@@ -122,7 +123,7 @@ public static partial class TcpSockets
     private static List<byte[]> Dump(int state, int ownPort, int peerPort)
     {
         List<byte[]> messages = [];
-        var descriptor = Socket(AfNetlink, RawNonBlockingCloseOnExec, NetlinkSockDiag);
+        var descriptor = Libc.Socket(AfNetlink, RawNonBlockingCloseOnExec, NetlinkSockDiag);
         if (descriptor < 0)
         {
             return messages;
@@ -139,7 +140,7 @@ public static partial class TcpSockets
         BinaryPrimitives.WriteUInt16BigEndian(request.AsSpan(HeaderLength + 4), (ushort)ownPort);
         BinaryPrimitives.WriteUInt16BigEndian(request.AsSpan(HeaderLength + 6), (ushort)peerPort);
         MemoryMarshal.Write(request.AsSpan(HeaderLength + 52), 1 << state);
-        if (Send(socket, request, request.Length, 0) > 0)
+        if (Libc.Send(socket, request, request.Length, 0) > 0)
         {
             ReadAll(socket, messages);
         }
@@ -151,7 +152,7 @@ public static partial class TcpSockets
     private static void ReadAll(SafeFileHandle socket, List<byte[]> messages)
     {
         Span<byte> buffer = stackalloc byte[8 << 10];
-        while ((int)Receive(socket, buffer, buffer.Length, 0) is > 0 and var received)
+        while ((int)Libc.Receive(socket, buffer, buffer.Length, 0) is > 0 and var received)
         {
             for (var at = 0; at + HeaderLength <= received; )
             {
@@ -167,16 +168,4 @@ public static partial class TcpSockets
     }
 
     private static int Align(int length) => (length + 3) & ~3;
-
-    [LibraryImport("libc", EntryPoint = "socket")]
-    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
-    private static partial int Socket(int domain, int type, int protocol);
-
-    [LibraryImport("libc", EntryPoint = "send")]
-    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
-    private static partial nint Send(SafeFileHandle socket, ReadOnlySpan<byte> buffer, nint length, int flags);
-
-    [LibraryImport("libc", EntryPoint = "recv")]
-    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
-    private static partial nint Receive(SafeFileHandle socket, Span<byte> buffer, nint length, int flags);
 }

@@ -1,6 +1,6 @@
 using System.Diagnostics;
-using System.Runtime.InteropServices;
 using Microsoft.Win32.SafeHandles;
+using Trireme.Primitives;
 
 namespace Trireme.Component.Lifetime;
 
@@ -10,7 +10,7 @@ namespace Trireme.Component.Lifetime;
 /// At rest nearly all timers are timeouts that get cancelled. These move one timerfd(2) instead. Longer ones fire up to
 /// 10 ms late, so that those of one tick share a wake-up.
 /// </remarks>
-public sealed partial class CoalescingTimers : TimeProvider
+public sealed class CoalescingTimers : TimeProvider
 {
     private const int Monotonic = 1;
     private const int CloseOnExec = 0x80000;
@@ -39,7 +39,7 @@ public sealed partial class CoalescingTimers : TimeProvider
     public static TimeProvider Start()
     {
         var hasKernelClock = OperatingSystem.IsLinux() && Stopwatch.Frequency == NanosecondsPerSecond;
-        if (!hasKernelClock || CreateAlarm(Monotonic, CloseOnExec) is not (>= 0 and var descriptor))
+        if (!hasKernelClock || Libc.CreateAlarm(Monotonic, CloseOnExec) is not (>= 0 and var descriptor))
         {
             return System;
         }
@@ -64,23 +64,13 @@ public sealed partial class CoalescingTimers : TimeProvider
 
     private static bool IsInfinite(TimeSpan span) => (long)span.TotalMilliseconds == Timeout.Infinite;
 
-    [LibraryImport("libc", EntryPoint = "timerfd_create")]
-    private static partial int CreateAlarm(int clock, int flags);
-
-    // The value is a struct itimerspec: the seconds and nanoseconds of the period, then those of the expiry.
-    [LibraryImport("libc", EntryPoint = "timerfd_settime")]
-    private static partial int SetAlarm(SafeFileHandle alarm, int flags, ReadOnlySpan<long> value, nint previous);
-
-    [LibraryImport("libc", EntryPoint = "read")]
-    private static partial nint Read(SafeFileHandle alarm, out long expirations, nint count);
-
     private void Run()
     {
         List<Timer> due = [];
         while (true)
         {
             // An interrupted read finds nothing due, and comes back.
-            _ = Read(_alarm, out _, sizeof(long));
+            _ = Libc.Read(_alarm, out _, sizeof(long));
             lock (_lock)
             {
                 Wakeups++;
@@ -124,7 +114,7 @@ public sealed partial class CoalescingTimers : TimeProvider
         if (due != _armedFor)
         {
             _armedFor = due;
-            _ = SetAlarm(_alarm, Absolute, [0, 0, due / NanosecondsPerSecond, due % NanosecondsPerSecond], 0);
+            _ = Libc.SetAlarm(_alarm, Absolute, [0, 0, due / NanosecondsPerSecond, due % NanosecondsPerSecond], 0);
         }
     }
 

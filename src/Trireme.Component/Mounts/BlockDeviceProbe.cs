@@ -1,10 +1,11 @@
 using System.Runtime.InteropServices;
 using Microsoft.Win32.SafeHandles;
+using Trireme.Primitives;
 
 namespace Trireme.Component.Mounts;
 
 /// <summary>Tests a block device. A call blocks for as long as it hangs, so it needs a thread of its own.</summary>
-public static unsafe partial class BlockDeviceProbe
+public static unsafe class BlockDeviceProbe
 {
     private const int BlockSize = 4096;
     private const int CloseOnExec = 0x80000;
@@ -22,7 +23,7 @@ public static unsafe partial class BlockDeviceProbe
     public static int Read(string device, long offset, out long bytes)
     {
         bytes = 0;
-        var descriptor = Open(device, Direct | CloseOnExec);
+        var descriptor = Libc.Open(device, Direct | CloseOnExec);
         if (descriptor < 0)
         {
             return Marshal.GetLastPInvokeError();
@@ -30,15 +31,9 @@ public static unsafe partial class BlockDeviceProbe
 
         using var owner = new SafeFileHandle(descriptor, ownsHandle: true);
         var buffer = NativeMemory.AlignedAlloc(BlockSize, BlockSize);
-        bytes = Read(descriptor, buffer, BlockSize, offset);
+        bytes = Libc.Read(descriptor, buffer, BlockSize, offset);
         var errno = bytes < 0 ? Marshal.GetLastPInvokeError() : 0;
         NativeMemory.AlignedFree(buffer);
         return errno;
     }
-
-    [LibraryImport("libc", EntryPoint = "open", StringMarshalling = StringMarshalling.Utf8, SetLastError = true)]
-    private static partial int Open(string path, int flags);
-
-    [LibraryImport("libc", EntryPoint = "pread", SetLastError = true)]
-    private static partial nint Read(int descriptor, void* buffer, nuint count, long offset);
 }

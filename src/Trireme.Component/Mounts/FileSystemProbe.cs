@@ -25,7 +25,7 @@ public static partial class FileSystemProbe
     {
         // Network file systems ask their server for this, whatever they have cached.
         Span<long> statistics = stackalloc long[32];
-        if (StatFs(directory, ref MemoryMarshal.GetReference(statistics)) != 0)
+        if (Libc.StatFs(directory, ref MemoryMarshal.GetReference(statistics)) != 0)
         {
             return FaultOf(Marshal.GetLastPInvokeError());
         }
@@ -37,7 +37,7 @@ public static partial class FileSystemProbe
         }
 
         // No attribute has this name, but the kernel first gets write access, which waits on a frozen file system.
-        var error = RemoveAttribute(directory, "trireme.probe") == 0 ? 0 : Marshal.GetLastPInvokeError();
+        var error = Libc.RemoveAttribute(directory, "trireme.probe") == 0 ? 0 : Marshal.GetLastPInvokeError();
         return FaultOf(error) == FileSystemFault.ReadOnly ? FileSystemFault.ReadOnly : FileSystemFault.None;
     }
 
@@ -70,10 +70,4 @@ public static partial class FileSystemProbe
             110 or 112 => FileSystemFault.Failing, // ETIMEDOUT, EHOSTDOWN
             _ => FileSystemFault.None,
         };
-
-    [LibraryImport("libc", EntryPoint = "statfs", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
-    private static partial int StatFs(string path, ref long result);
-
-    [LibraryImport("libc", EntryPoint = "removexattr", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
-    private static partial int RemoveAttribute(string path, string name);
 }

@@ -1,5 +1,5 @@
-using System.Runtime.InteropServices;
 using Microsoft.Win32.SafeHandles;
+using Trireme.Primitives;
 
 namespace Trireme.Component.Resources;
 
@@ -17,13 +17,7 @@ public static partial class DiskBlocks
         const int KeepSize = 1;
 
         // File.OpenHandle would take an advisory lock, which conflicts with the owner's.
-        using var file = new SafeFileHandle(Open(path, WriteOnlyCloseOnExec), ownsHandle: true);
-        return !file.IsInvalid && Fallocate(file, KeepSize, 0, bytes) == 0;
+        using var file = new SafeFileHandle(Libc.Open(path, WriteOnlyCloseOnExec), ownsHandle: true);
+        return !file.IsInvalid && Libc.Fallocate(file, KeepSize, 0, bytes) == 0;
     }
-
-    [LibraryImport("libc", EntryPoint = "open", StringMarshalling = StringMarshalling.Utf8)]
-    internal static partial int Open(string path, int flags);
-
-    [LibraryImport("libc", EntryPoint = "fallocate")]
-    private static partial int Fallocate(SafeFileHandle file, int mode, long offset, long length);
 }

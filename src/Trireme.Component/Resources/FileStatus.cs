@@ -1,4 +1,6 @@
+using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
+using Trireme.Primitives;
 
 namespace Trireme.Component.Resources;
 
@@ -9,7 +11,7 @@ public readonly record struct FileTime(long Seconds, uint Nanoseconds);
 /// <summary>The fields of <c>struct statx</c> that .NET does not expose.</summary>
 /// <remarks>Unlike <c>struct stat</c>, it has the same layout on every architecture.</remarks>
 [StructLayout(LayoutKind.Explicit, Size = 256)]
-public readonly partial struct FileStatus
+public readonly struct FileStatus
 {
     private const int NoFollow = 0x100;
     private const int CachedOnly = 0x4000;
@@ -68,9 +70,7 @@ public readonly partial struct FileStatus
     {
         const int CurrentDirectory = -100;
         const uint BasicFields = 0x7ff;
-        return Statx(CurrentDirectory, path, flags, BasicFields, out var status) == 0 ? status : null;
+        FileStatus status = default;
+        return Libc.Statx(CurrentDirectory, path, flags, BasicFields, ref Unsafe.As<FileStatus, long>(ref status)) == 0 ? status : null;
     }
-
-    [LibraryImport("libc", EntryPoint = "statx", StringMarshalling = StringMarshalling.Utf8)]
-    private static partial int Statx(int directory, string path, int flags, uint mask, out FileStatus status);
 }

@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text;
 using Microsoft.Win32.SafeHandles;
+using Trireme.Primitives;
 
 namespace Trireme.Component.Resources;
 
@@ -19,7 +20,7 @@ public static class KernelFile
     public static SafeFileHandle Open(string path)
     {
         const int ReadOnlyCloseOnExec = 0x80000;
-        return new(OperatingSystem.IsLinux() ? DiskBlocks.Open(path, ReadOnlyCloseOnExec) : -1, ownsHandle: true);
+        return new(OperatingSystem.IsLinux() ? Libc.Open(path, ReadOnlyCloseOnExec) : -1, ownsHandle: true);
     }
 
     /// <summary>The current text of an open file; empty when it cannot be read.</summary>

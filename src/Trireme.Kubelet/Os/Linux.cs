@@ -1,6 +1,7 @@
 using System.Runtime.InteropServices;
 using Trireme.Component.Files;
 using Trireme.Component.Resources;
+using Trireme.Primitives;
 
 namespace Trireme.Kubelet.Os;
 
@@ -13,7 +14,6 @@ internal static partial class Linux
     private const nuint MountRecursive = 0x4000;
     private const nuint MountPrivate = 0x40000;
     private const nuint MountSlave = 0x80000;
-    private const string Libc = "libc";
 
     /// <summary>Mounts memory that is never swapped to a disk, where the kernel can promise that (6.4).</summary>
     /// <param name="target">An existing directory.</param>
@@ -21,15 +21,15 @@ internal static partial class Linux
     /// <exception cref="IOException">The kernel refused.</exception>
     public static void MountMemory(string target, string options)
     {
-        if (MountNative("tmpfs", target, "tmpfs", 0, options + ",noswap") != 0)
+        if (Libc.Mount("tmpfs", target, "tmpfs", 0, options + ",noswap") != 0)
         {
-            Check(MountNative("tmpfs", target, "tmpfs", 0, options), $"mount tmpfs on {target}");
+            Check(Libc.Mount("tmpfs", target, "tmpfs", 0, options), $"mount tmpfs on {target}");
         }
     }
 
     /// <exception cref="IOException">The kernel has no pages of this size.</exception>
     public static void MountHugePages(string target, long pageBytes) =>
-        Check(MountNative("nodev", target, "hugetlbfs", 0, $"pagesize={pageBytes}"), $"mount hugetlbfs on {target}");
+        Check(Libc.Mount("nodev", target, "hugetlbfs", 0, $"pagesize={pageBytes}"), $"mount hugetlbfs on {target}");
 
     /// <summary>Shows a file or directory in a second place as well.</summary>
     /// <param name="source">What is shown.</param>
@@ -38,31 +38,31 @@ internal static partial class Linux
     /// <exception cref="IOException">The kernel refused.</exception>
     public static void Bind(string source, string target, bool shared)
     {
-        Check(MountNative(source, target, null, MountBind, null), $"bind on {target}");
+        Check(Libc.Mount(source, target, null, MountBind, null), $"bind on {target}");
         if (!shared)
         {
-            Check(MountNative(null, target, null, MountSlave, null), $"mount --make-slave {target}");
+            Check(Libc.Mount(null, target, null, MountSlave, null), $"mount --make-slave {target}");
         }
     }
 
     /// <summary>Takes a bind mount down with all that is mounted below it, and leaves the same mounts alone in the place that it shows.</summary>
     public static bool TryUnbind(string target) =>
-        MountNative(null, target, null, MountPrivate | MountRecursive, null) == 0 && UmountNative(target, MountDetach | UmountNoFollow) == 0;
+        Libc.Mount(null, target, null, MountPrivate | MountRecursive, null) == 0 && Libc.Unmount(target, MountDetach | UmountNoFollow) == 0;
 
     /// <summary>Takes a mount off its place; users that still have files open keep them.</summary>
-    public static bool TryUnmount(string target) => UmountNative(target, MountDetach | UmountNoFollow) == 0;
+    public static bool TryUnmount(string target) => Libc.Unmount(target, MountDetach | UmountNoFollow) == 0;
 
     /// <param name="path">A symbolic link itself is changed, not what it points to.</param>
     /// <param name="user">-1 leaves the owner.</param>
     /// <param name="group">-1 leaves the group.</param>
     public static void ChangeOwner(string path, long user, long group) =>
-        Check(LchownNative(path, unchecked((uint)user), unchecked((uint)group)), $"chown {path}");
+        Check(Libc.ChangeOwner(path, unchecked((uint)user), unchecked((uint)group)), $"chown {path}");
 
     /// <summary>Gives a file, link or directory another name in one step, over what was there.</summary>
-    public static void Rename(string from, string to) => Check(RenameNative(from, to), $"rename {from} to {to}");
+    public static void Rename(string from, string to) => Check(Libc.Rename(from, to), $"rename {from} to {to}");
 
     /// <summary>rmdir(2): removes a directory that the kernel counts as empty, such as a cgroup.</summary>
-    public static void RemoveDirectory(string path) => Check(RmdirNative(path), $"rmdir {path}");
+    public static void RemoveDirectory(string path) => Check(Libc.RemoveDirectory(path), $"rmdir {path}");
 
     /// <summary>What a path leads to, links followed; null when it leads nowhere.</summary>
     public static FileKind? KindOf(string path) => (FileKind?)(FileStatus.Of(path)?.Mode & 0xF000);
@@ -83,7 +83,7 @@ internal static partial class Linux
     {
         // struct statvfs begins with eleven words on 64-bit systems: the sixth and eighth are files, and files free for all.
         Span<long> result = stackalloc long[16];
-        Check(StatvfsNative(path, ref MemoryMarshal.GetReference(result)), $"statvfs {path}");
+        Check(Libc.StatVfs(path, ref MemoryMarshal.GetReference(result)), $"statvfs {path}");
         return (result[5], result[7]);
     }
 
@@ -91,7 +91,7 @@ internal static partial class Linux
     public static ulong? DeviceOf(string path) => FileStatus.Of(path)?.Device;
 
     /// <summary>Sends SIGKILL; false when the process is gone.</summary>
-    public static bool TryKill(int process) => KillNative(process, 9) == 0;
+    public static bool TryKill(int process) => Libc.Kill(process, 9) == 0;
 
     private static void Check(int result, string what)
     {
@@ -100,25 +100,4 @@ internal static partial class Linux
             throw new IOException($"{what}: {Marshal.GetLastPInvokeErrorMessage()}");
         }
     }
-
-    [LibraryImport(Libc, EntryPoint = "mount", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
-    private static partial int MountNative(string? source, string target, string? fileSystem, nuint flags, string? options);
-
-    [LibraryImport(Libc, EntryPoint = "umount2", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
-    private static partial int UmountNative(string target, int flags);
-
-    [LibraryImport(Libc, EntryPoint = "lchown", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
-    private static partial int LchownNative(string path, uint user, uint group);
-
-    [LibraryImport(Libc, EntryPoint = "rename", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
-    private static partial int RenameNative(string from, string to);
-
-    [LibraryImport(Libc, EntryPoint = "statvfs", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
-    private static partial int StatvfsNative(string path, ref long result);
-
-    [LibraryImport(Libc, EntryPoint = "kill")]
-    private static partial int KillNative(int process, int signal);
-
-    [LibraryImport(Libc, EntryPoint = "rmdir", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
-    private static partial int RmdirNative(string path);
 }

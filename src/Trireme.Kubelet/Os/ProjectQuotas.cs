@@ -1,5 +1,6 @@
 using System.Runtime.InteropServices;
 using Microsoft.Win32.SafeHandles;
+using Trireme.Primitives;
 
 namespace Trireme.Kubelet.Os;
 
@@ -27,7 +28,7 @@ internal interface IProjectQuotas
 
 /// <summary>Project quotas of ext4 and XFS, through <c>quotactl_fd</c> of Linux 5.14.</summary>
 /// <param name="directory">Any directory of the file system.</param>
-internal sealed partial class ProjectQuotas(string directory) : IProjectQuotas
+internal sealed class ProjectQuotas(string directory) : IProjectQuotas
 {
     private const uint GetState = ('X' << 8) + 8;
     private const uint GetQuota = 0x800007;
@@ -79,7 +80,7 @@ internal sealed partial class ProjectQuotas(string directory) : IProjectQuotas
         attributes[Project] = project.Id;
         attributes[Flags] &= ~InheritProject;
         attributes[Flags] |= project.IsInherited ? InheritProject : 0;
-        if (Ioctl(file, SetAttributes, attributes) != 0)
+        if (Libc.Ioctl(file, SetAttributes, attributes) != 0)
         {
             throw Failure("set the project of a file", Marshal.GetLastPInvokeError());
         }
@@ -110,14 +111,14 @@ internal sealed partial class ProjectQuotas(string directory) : IProjectQuotas
     private static uint[]? AttributesOf(SafeFileHandle file)
     {
         var attributes = new uint[AttributeWords];
-        return Ioctl(file, GetAttributes, attributes) == 0 ? attributes : null;
+        return Libc.Ioctl(file, GetAttributes, attributes) == 0 ? attributes : null;
     }
 
     // .NET opens no directories.
     private static SafeFileHandle Open(string path)
     {
         const int ReadOnlyAndCloseOnExec = 0x80000;
-        var descriptor = OpenNative(path, ReadOnlyAndCloseOnExec);
+        var descriptor = Libc.Open(path, ReadOnlyAndCloseOnExec);
         return descriptor >= 0
             ? new SafeFileHandle(descriptor, ownsHandle: true)
             : throw Failure($"open {path}", Marshal.GetLastPInvokeError());
@@ -132,23 +133,8 @@ internal sealed partial class ProjectQuotas(string directory) : IProjectQuotas
         const int QuotactlFd = 443; // The same on every architecture.
         const uint OfProjects = 2;
         using var file = Open(directory);
-        return SystemCall(QuotactlFd, file, (command << 8) | OfProjects, project, data) == 0
+        return Libc.SystemCall(QuotactlFd, file, (command << 8) | OfProjects, project, data) == 0
             ? 0
             : Marshal.GetLastPInvokeError();
     }
-
-    [LibraryImport("libc", EntryPoint = "open", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
-    private static partial int OpenNative(string path, int flags);
-
-    [LibraryImport("libc", EntryPoint = "ioctl", SetLastError = true)]
-    private static partial int Ioctl(SafeFileHandle file, nuint request, [In, Out] uint[] attributes);
-
-    [LibraryImport("libc", EntryPoint = "syscall", SetLastError = true)]
-    private static partial nint SystemCall(
-        nint number,
-        SafeFileHandle file,
-        nuint command,
-        nuint id,
-        [In, Out] long[] data
-    );
 }

@@ -1,5 +1,4 @@
 using System.Net.Sockets;
-using System.Runtime.InteropServices;
 using System.Threading.Channels;
 using Trireme.Component.Lifetime;
 using Trireme.Component.Links;
@@ -19,7 +18,7 @@ public sealed record Lateness(int Percent, TimeSpan By, bool Twice = false);
 /// Virtual cables carry frames of up to 64 KiB whose checksums nobody has worked out. Both sockets put a header before each frame that says so
 /// (<c>PACKET_VNET_HDR</c> in packet(7)), and it is passed on with the frame.
 /// </remarks>
-public sealed partial class FrameRelay : IAsyncDisposable
+public sealed class FrameRelay : IAsyncDisposable
 {
     private const int SocketLevel = 1, ForceReceiveBuffer = 33, Mark = 36;
     private const int PacketLevel = 263, OffloadHeader = 15, IgnoreOutgoing = 23;
@@ -111,13 +110,10 @@ public sealed partial class FrameRelay : IAsyncDisposable
 
     private static Socket Open(string switchFile, string device, ushort frames)
     {
-        var socket = NamespaceSocket.Open(switchFile, () => LinkSocket.Open(IndexOf(device) is > 0 and var index ? index : throw new LabException($"the switch has no port {device}"), frames));
+        var socket = NamespaceSocket.Open(switchFile, () => LinkSocket.Open(Libc.InterfaceIndex(device) is > 0 and var index ? index : throw new LabException($"the switch has no port {device}"), frames));
         Set(socket, PacketLevel, OffloadHeader, 1);
         return socket;
     }
 
     private static void Set(Socket socket, int level, int option, int value) => socket.SetRawSocketOption(level, option, BitConverter.GetBytes(value));
-
-    [LibraryImport("libc", EntryPoint = "if_nametoindex", StringMarshalling = StringMarshalling.Utf8)]
-    private static partial int IndexOf(string device);
 }

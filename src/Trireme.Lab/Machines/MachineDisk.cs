@@ -1,12 +1,13 @@
 using System.Runtime.InteropServices;
 using Microsoft.Win32.SafeHandles;
 using Trireme.Component.Mounts;
+using Trireme.Primitives;
 
 namespace Trireme.Lab.Machines;
 
 /// <summary>A disk of a machine's own, which can be broken: ext4 in a sparse file, mounted at its data directory, where the host sees it too.</summary>
 /// <remarks>A machine has none until it is given one, and keeps it until the lab is removed. All that breaks it throws <see cref="LabException"/> while it has none.</remarks>
-public sealed partial class MachineDisk
+public sealed class MachineDisk
 {
     /// <summary>The folder that the file system has for itself.</summary>
     internal const string Reserved = "lost+found";
@@ -127,9 +128,9 @@ public sealed partial class MachineDisk
     /// <summary>Ends the file system where it stands: what is only in memory never reaches the disk.</summary>
     internal void LosePower()
     {
-        using var folder = new SafeFileHandle(Open(Handle, CloseOnExec), ownsHandle: true);
+        using var folder = new SafeFileHandle(Libc.Open(Handle, CloseOnExec), ownsHandle: true);
         File.WriteAllText(FailedMark, "");
-        if (folder.IsInvalid || Control(folder, Shutdown, WithoutFlush) != 0)
+        if (folder.IsInvalid || Libc.Ioctl(folder, Shutdown, [WithoutFlush]) != 0)
         {
             throw new LabException($"the file system of {_data} could not be shut down: {Marshal.GetLastPInvokeErrorMessage()}");
         }
@@ -172,12 +173,4 @@ public sealed partial class MachineDisk
 
     // As MAJOR:MINOR.
     private Task<string> DeviceAsync(CancellationToken cancellationToken) => HostCommand.RunAsync("mountpoint", ["--fs-devno", Root], cancellationToken);
-
-    [LibraryImport("libc", EntryPoint = "open", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
-    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
-    private static partial int Open(string path, int flags);
-
-    [LibraryImport("libc", EntryPoint = "ioctl", SetLastError = true)]
-    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
-    private static partial int Control(SafeFileHandle handle, nuint request, in uint flags);
 }

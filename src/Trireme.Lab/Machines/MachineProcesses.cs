@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Runtime.InteropServices;
 using Trireme.Cluster;
 using Trireme.Cluster.Fencing;
+using Trireme.Primitives;
 
 namespace Trireme.Lab.Machines;
 
@@ -9,7 +10,7 @@ namespace Trireme.Lab.Machines;
 /// <remarks>All that lasts is known to the kernel or on disk, so that <see cref="RelieveAsync"/> also takes back what another program has done.</remarks>
 /// <param name="lab">The lab.</param>
 /// <param name="machine">Name of one of its machines.</param>
-public sealed partial class MachineProcesses(LabHost lab, string machine)
+public sealed class MachineProcesses(LabHost lab, string machine)
 {
     private const int OpenFiles = 7; // RLIMIT_NOFILE
 
@@ -75,7 +76,7 @@ public sealed partial class MachineProcesses(LabHost lab, string machine)
     /// <returns>Whether the first was still there.</returns>
     public bool ExhaustDescriptors(IReadOnlyList<int> processes)
     {
-        if (ReadLimit(processes[0], OpenFiles, 0, out var former) != 0)
+        if (Libc.ReadLimit(processes[0], OpenFiles, 0, out var former) != 0)
         {
             return false;
         }
@@ -132,19 +133,10 @@ public sealed partial class MachineProcesses(LabHost lab, string machine)
     private static void SetDescriptors(int process, Func<ulong, ulong> soft)
     {
         const int NoSuchProcess = 3;
-        if ((ReadLimit(process, OpenFiles, 0, out var limit) != 0 || WriteLimit(process, OpenFiles, limit with { Soft = Math.Min(soft(limit.Soft), limit.Hard) }, 0) != 0)
+        if ((Libc.ReadLimit(process, OpenFiles, 0, out var limit) != 0 || Libc.WriteLimit(process, OpenFiles, limit with { Soft = Math.Min(soft(limit.Soft), limit.Hard) }, 0) != 0)
             && Marshal.GetLastPInvokeError() != NoSuchProcess)
         {
             throw new LabException($"cannot limit the file descriptors of process {process}: {Marshal.GetLastPInvokeErrorMessage()}");
         }
     }
-
-    [LibraryImport("libc", EntryPoint = "prlimit", SetLastError = true)]
-    private static partial int ReadLimit(int process, int resource, nint none, out Limit limit);
-
-    [LibraryImport("libc", EntryPoint = "prlimit", SetLastError = true)]
-    private static partial int WriteLimit(int process, int resource, in Limit limit, nint none);
-
-    [StructLayout(LayoutKind.Sequential)]
-    private readonly record struct Limit(ulong Soft, ulong Hard);
 }

@@ -1,5 +1,4 @@
 using System.IO.Pipes;
-using System.Runtime.InteropServices;
 using System.Text;
 
 namespace Trireme.Primitives.Processes;
@@ -31,7 +30,7 @@ internal static partial class ChildPipes
         catch (OperationCanceledException)
         {
             // On a starved host the reader may be behind. Truncated output would pass for a complete answer.
-            if (Ioctl(pipe.SafePipeHandle, BytesAvailable, out var available) == 0)
+            if (Libc.Ioctl(pipe.SafePipeHandle, BytesAvailable, out var available) == 0)
             {
                 var rest = new byte[available];
                 await pipe.ReadExactlyAsync(rest, CancellationToken.None);
@@ -60,7 +59,4 @@ internal static partial class ChildPipes
             // The child ended before it read everything. Its exit code and standard error say why.
         }
     }
-
-    [LibraryImport("libc", EntryPoint = "ioctl")]
-    private static partial int Ioctl(SafeHandle descriptor, nuint request, out int value);
 }

@@ -1,6 +1,5 @@
 using System.ComponentModel;
 using System.Diagnostics;
-using System.Runtime.InteropServices;
 
 namespace Trireme.Primitives.Processes;
 
@@ -8,7 +7,7 @@ namespace Trireme.Primitives.Processes;
 /// <param name="program">A name in PATH, or a path.</param>
 /// <param name="arguments">Passed as they are.</param>
 /// <param name="timeout">After this the program and its descendants are killed. Must be positive and finite.</param>
-public sealed partial class ChildProcess(string program, IEnumerable<string> arguments, TimeSpan timeout)
+public sealed class ChildProcess(string program, IEnumerable<string> arguments, TimeSpan timeout)
 {
     private const int Sigterm = 15;
 
@@ -177,7 +176,7 @@ public sealed partial class ChildProcess(string program, IEnumerable<string> arg
         }
 
         using var deadline = Time is null ? new CancellationTokenSource(GracePeriod) : new(GracePeriod, Time);
-        return SendSignal(process.Id, Sigterm) == 0 && await WaitForExitAsync(process, deadline.Token);
+        return Libc.Kill(process.Id, Sigterm) == 0 && await WaitForExitAsync(process, deadline.Token);
     }
 
     private static async Task<bool> WaitForExitAsync(Process process, CancellationToken cancellationToken)
@@ -207,9 +206,6 @@ public sealed partial class ChildProcess(string program, IEnumerable<string> arg
         using var deadline = new CancellationTokenSource(s_killTimeout);
         await WaitForExitAsync(process, deadline.Token);
     }
-
-    [LibraryImport("libc", EntryPoint = "kill")]
-    private static partial int SendSignal(int processId, int signal);
 }
 
 /// <summary>The standard streams of a process.</summary>

@@ -1,5 +1,3 @@
-using System.Runtime.InteropServices;
-
 namespace Trireme.Primitives.Processes;
 
 /// <summary>Starts daemons whose allocations never wait for the writeback that only they can complete.</summary>
@@ -16,7 +14,7 @@ public static partial class IoFlusher
         {
             try
             {
-                result.SetResult(start(Prctl(SetIoFlusher, 1, 0, 0, 0) == 0));
+                result.SetResult(start(Libc.Prctl(SetIoFlusher, 1, 0, 0, 0) == 0));
             }
             catch (Exception error)
             {
@@ -27,8 +25,4 @@ public static partial class IoFlusher
         thread.Join();
         return result.Task.GetAwaiter().GetResult();
     }
-
-    [LibraryImport("libc", EntryPoint = "prctl")]
-    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
-    private static partial int Prctl(int option, nuint second, nuint third, nuint fourth, nuint fifth);
 }

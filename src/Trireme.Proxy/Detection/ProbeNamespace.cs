@@ -1,11 +1,12 @@
 using System.Net.Sockets;
 using System.Runtime.InteropServices;
 using Microsoft.Win32.SafeHandles;
+using Trireme.Primitives;
 
 namespace Trireme.Proxy.Detection;
 
 /// <summary>A network namespace without a name. The kernel removes it and its links when the process ends.</summary>
-internal sealed partial class ProbeNamespace : IDisposable
+internal sealed class ProbeNamespace : IDisposable
 {
     private const string OfThisThread = "/proc/thread-self/ns/net";
     private const int NewNetwork = 0x40000000;
@@ -17,7 +18,7 @@ internal sealed partial class ProbeNamespace : IDisposable
     private readonly SafeFileHandle _handle;
 
     /// <exception cref="IOException">The process may not create namespaces.</exception>
-    public ProbeNamespace() => _handle = new(OpenInside(() => Unshare(NewNetwork), OpenCurrent), ownsHandle: true);
+    public ProbeNamespace() => _handle = new(OpenInside(() => Libc.Unshare(NewNetwork), OpenCurrent), ownsHandle: true);
 
     /// <summary>The file by which other programs enter it.</summary>
     public string Path => $"/proc/{Environment.ProcessId}/fd/{_handle.DangerousGetHandle()}";
@@ -27,8 +28,8 @@ internal sealed partial class ProbeNamespace : IDisposable
     {
         var domain = family == AddressFamily.InterNetwork ? Inet : Inet6;
         var descriptor = OpenInside(
-            () => SetNamespace(_handle, NewNetwork),
-            () => CreateSocket(domain, Datagram | CloseOnExec, 0)
+            () => Libc.SetNamespace(_handle, NewNetwork),
+            () => Libc.Socket(domain, Datagram | CloseOnExec, 0)
         );
         return new Socket(new SafeSocketHandle(descriptor, ownsHandle: true));
     }
@@ -42,7 +43,7 @@ internal sealed partial class ProbeNamespace : IDisposable
         _ = Check(enter());
         var descriptor = open();
         var error = Marshal.GetLastPInvokeError();
-        if (SetNamespace(original, NewNetwork) != 0)
+        if (Libc.SetNamespace(original, NewNetwork) != 0)
         {
             Environment.FailFast("Failed to return to the node's network namespace");
         }
@@ -51,24 +52,8 @@ internal sealed partial class ProbeNamespace : IDisposable
         return Check(descriptor);
     }
 
-    private static int OpenCurrent() => Open(OfThisThread, CloseOnExec);
+    private static int OpenCurrent() => Libc.Open(OfThisThread, CloseOnExec);
 
     private static int Check(int result) =>
         result >= 0 ? result : throw new IOException($"network namespace: {Marshal.GetLastPInvokeErrorMessage()}");
-
-    [LibraryImport("libc", EntryPoint = "unshare", SetLastError = true)]
-    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
-    private static partial int Unshare(int flags);
-
-    [LibraryImport("libc", EntryPoint = "setns", SetLastError = true)]
-    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
-    private static partial int SetNamespace(SafeHandle handle, int type);
-
-    [LibraryImport("libc", EntryPoint = "open", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
-    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
-    private static partial int Open(string path, int flags);
-
-    [LibraryImport("libc", EntryPoint = "socket", SetLastError = true)]
-    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
-    private static partial int CreateSocket(int domain, int type, int protocol);
 }

@@ -1,12 +1,13 @@
 using System.Net;
 using System.Net.Sockets;
 using System.Runtime.InteropServices;
+using Trireme.Primitives;
 
 namespace Trireme.Proxy.Detection;
 
 /// <summary>Sends from a port that keeps changing, because many firewalls drop only new connections.</summary>
 /// <remarks>Two sockets, both bound to port 0, take turns, so that late replies still arrive.</remarks>
-internal sealed partial class RotatingSender(Socket first, Socket second)
+internal sealed class RotatingSender(Socket first, Socket second)
 {
     // Milliseconds on the detector's clock.
     private const int PortLifetime = 2000;
@@ -21,13 +22,9 @@ internal sealed partial class RotatingSender(Socket first, Socket second)
 
             // Connecting to AF_UNSPEC releases a port that the kernel chose. The next datagram gets another.
             ReadOnlySpan<byte> unspecified = [0, 0];
-            _ = Connect(first.SafeHandle, unspecified, unspecified.Length);
+            _ = Libc.Connect(first.SafeHandle, unspecified, unspecified.Length);
         }
 
         _ = SourcedDatagram.TrySend(first, source, target, packet.ToBytes());
     }
-
-    [LibraryImport("libc", EntryPoint = "connect")]
-    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
-    private static partial int Connect(SafeHandle socket, ReadOnlySpan<byte> address, int length);
 }

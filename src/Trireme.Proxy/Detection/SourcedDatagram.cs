@@ -1,11 +1,12 @@
 using System.Net;
 using System.Net.Sockets;
 using System.Runtime.InteropServices;
+using Trireme.Primitives;
 
 namespace Trireme.Proxy.Detection;
 
 /// <summary>Sends from a chosen address on a socket that is bound to all of them. .NET has no call for that.</summary>
-internal static unsafe partial class SourcedDatagram
+internal static unsafe class SourcedDatagram
 {
     private const int IpPacketInfo = 8;
     private const int Ipv6PacketInfo = 50;
@@ -35,14 +36,10 @@ internal static unsafe partial class SourcedDatagram
         {
             var vector = new IoVector((nint)data, payload.Length);
             var message = new Message((nint)name, address.Size, (nint)(&vector), 1, (nint)options, controlLength, 0);
-            return SendMessage(socket.SafeHandle, &message, 0) >= 0
+            return Libc.SendMessage(socket.SafeHandle, &message, 0) >= 0
                 || Marshal.GetLastPInvokeError() is not (InvalidArgument or NetworkUnreachable);
         }
     }
-
-    [LibraryImport("libc", EntryPoint = "sendmsg", SetLastError = true)]
-    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
-    private static partial nint SendMessage(SafeHandle socket, void* message, int flags);
 
     private readonly record struct ControlHeader(nint Length, int Level, int Type);
 

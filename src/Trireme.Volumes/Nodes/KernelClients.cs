@@ -2,11 +2,12 @@ using System.Runtime.InteropServices;
 using System.Text;
 using Trireme.Ceph;
 using Trireme.Ceph.Mounts;
+using Trireme.Primitives;
 
 namespace Trireme.Volumes.Nodes;
 
 /// <summary>Opens volumes with the kernel's rbd and ceph modules.</summary>
-internal sealed partial class KernelClients(NodePluginOptions options, CephClient ceph)
+internal sealed class KernelClients(NodePluginOptions options, CephClient ceph)
 {
     private const string InitialPidNamespace = "pid:[4026531836]";
 
@@ -54,14 +55,11 @@ internal sealed partial class KernelClients(NodePluginOptions options, CephClien
     private static string ReadAttribute(string path, string name)
     {
         var value = new byte[64];
-        var length = (int)GetAttribute(path, name, value, (nuint)value.Length);
+        var length = (int)Libc.GetAttribute(path, name, value, (nuint)value.Length);
         return length >= 0
             ? Encoding.ASCII.GetString(value, 0, length)
             : throw new IOException($"cannot read {name} of {path}: {Marshal.GetLastPInvokeErrorMessage()}");
     }
-
-    [LibraryImport("libc", EntryPoint = "getxattr", StringMarshalling = StringMarshalling.Utf8, SetLastError = true)]
-    private static partial nint GetAttribute(string path, string name, [Out] byte[] value, nuint size);
 
     private async Task<string> MapAsync(VolumeSpec spec, CancellationToken cancellationToken)
     {

@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Runtime.InteropServices;
 using Trireme.Component.Mounts;
+using Trireme.Primitives;
 
 namespace Trireme.Volumes.Nodes;
 
@@ -56,9 +57,9 @@ public static partial class ProbeWorker
         var errno = call switch
         {
             ProbeCall.Read => BlockDeviceProbe.Read(path, offset, out _),
-            ProbeCall.Stat => ErrnoOf(Stat(CurrentDirectory, path, 0, SizeField, fields)),
+            ProbeCall.Stat => ErrnoOf(Libc.Statx(CurrentDirectory, path, 0, SizeField, ref fields[0])),
             ProbeCall.Write => CheckWritable(path),
-            _ => ErrnoOf(StatFileSystem(path, fields)),
+            _ => ErrnoOf(Libc.StatVfs(path, ref fields[0])),
         };
 
         // The block size; total, free and available blocks; total and free inodes.
@@ -74,10 +75,4 @@ public static partial class ProbeWorker
         };
 
     private static int ErrnoOf(nint result) => result < 0 ? Marshal.GetLastPInvokeError() : 0;
-
-    [LibraryImport("libc", EntryPoint = "statx", StringMarshalling = StringMarshalling.Utf8, SetLastError = true)]
-    private static partial int Stat(int directory, string path, int flags, int mask, [Out] long[] fields);
-
-    [LibraryImport("libc", EntryPoint = "statvfs", StringMarshalling = StringMarshalling.Utf8, SetLastError = true)]
-    private static partial int StatFileSystem(string path, [Out] long[] fields);
 }

@@ -5,11 +5,12 @@ using Microsoft.Win32.SafeHandles;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Cluster.Supervision;
 using Trireme.Lab.Machines;
+using Trireme.Primitives;
 
 namespace Trireme.Chaos.Faults.Situations;
 
 /// <summary>A value changes in the etcd leader's database file, and then a healthy follower restarts.</summary>
-internal sealed partial class CorruptedLeader(SituationContext context)
+internal sealed class CorruptedLeader(SituationContext context)
 {
     public Fault Fault =>
         new("leader-corrupted", "a healthy etcd member restarts beside a silently corrupted leader", InjectAsync)
@@ -129,13 +130,9 @@ internal sealed partial class CorruptedLeader(SituationContext context)
         const int ReadWrite = 2; // O_RDWR
         const int CloseOnExec = 0x80000; // O_CLOEXEC
         var path = Path.Combine(context.DirectoryOf(machine).Etcd, "member", "snap", "db");
-        var descriptor = OpenFile(path, CloseOnExec | (access == FileAccess.Read ? 0 : ReadWrite));
+        var descriptor = Libc.Open(path, CloseOnExec | (access == FileAccess.Read ? 0 : ReadWrite));
         return descriptor >= 0
             ? new SafeFileHandle(descriptor, ownsHandle: true)
             : throw new IOException($"{path}: {Marshal.GetLastPInvokeErrorMessage()}");
     }
-
-    [LibraryImport("libc", EntryPoint = "open", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
-    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
-    private static partial int OpenFile(string path, int flags);
 }

@@ -1,4 +1,3 @@
-using System.Runtime.InteropServices;
 using System.Security.Cryptography;
 using Trireme.Primitives;
 
@@ -9,7 +8,7 @@ namespace Trireme.Kubelet.Images.Mirror;
 /// Copies stay outside containerd. They never look like preloaded images, and they are not unpacked, so their size is
 /// known in advance.
 /// </remarks>
-internal sealed partial class BlobStore(string containerdDirectory, string directory)
+internal sealed class BlobStore(string containerdDirectory, string directory)
 {
     private const int MaxIndexDepth = 2;
 
@@ -50,7 +49,7 @@ internal sealed partial class BlobStore(string containerdDirectory, string direc
     public bool TryLink(Blob blob)
     {
         CreateDirectory();
-        return Link(PathOf(containerdDirectory, blob.Digest), PathOf(directory, blob.Digest)) == 0 && Keeps(blob);
+        return Libc.Link(PathOf(containerdDirectory, blob.Digest), PathOf(directory, blob.Digest)) == 0 && Keeps(blob);
     }
 
     /// <summary>Stores a blob durably.</summary>
@@ -94,7 +93,4 @@ internal sealed partial class BlobStore(string containerdDirectory, string direc
         Directory.CreateDirectory(directory, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
 
     private static string PathOf(string folder, string digest) => Path.Combine(folder, digest[Blob.Algorithm.Length..]);
-
-    [LibraryImport("libc", EntryPoint = "link", StringMarshalling = StringMarshalling.Utf8)]
-    private static partial int Link(string existing, string created);
 }
