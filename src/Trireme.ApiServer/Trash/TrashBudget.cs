@@ -14,6 +14,9 @@ internal enum CopyKind
 internal sealed record KeptCopy(string Id, string Owner, CopyKind Kind, Revision Revision, long Bytes)
 {
     public DateTimeOffset Deleted { get; init; }
+
+    /// <summary>The UID of its owner. A namespace that is created again has another one.</summary>
+    public string? OwnerUid { get; init; }
 }
 
 /// <summary>Chooses what leaves a trash that is too large. docs/decisions/trash.md has the reasons.</summary>
@@ -40,9 +43,11 @@ internal static class TrashBudget
             .Where(owned => owned.Sum(copy => copy.Bytes) < halfOfEqualShare)
             .Select(owned => owned.Key)
             .ToHashSet();
+        var ends = EndsOfNamespaceDeletions(owners);
         var oldestFirst = copies
             .OrderBy(HoldsData)
             .ThenBy(copy => !HoldsData(copy) && smallOwners.Contains(copy.Owner))
+            .ThenBy(copy => ends.GetValueOrDefault(copy.Id, copy.Revision))
             .ThenBy(copy => copy.Revision);
 
         List<KeptCopy> dropped = [];
@@ -62,6 +67,24 @@ internal static class TrashBudget
     // A volume's data is erased when its record leaves, or if its claim has left before.
     private static bool HoldsData(KeptCopy copy) =>
         copy is { Kind: CopyKind.Volume } or { Kind: CopyKind.Claim, Bytes: <= MaxDataRecordBytes };
+
+    // Namespaces that are deleted together all begin before the first one is empty. By their own age, all their
+    // Namespace copies would leave before anything that frees space, and none could be restored.
+    private static Dictionary<string, Revision> EndsOfNamespaceDeletions(ILookup<string, KeptCopy> owners)
+    {
+        Dictionary<string, Revision> ends = [];
+        foreach (var owned in owners.SelectMany(named => named.GroupBy(copy => copy.OwnerUid)))
+        {
+            var deletion = owned
+                .Where(copy => !HoldsData(copy))
+                .OrderBy(copy => copy.Revision)
+                .SkipWhile(copy => copy.Kind != CopyKind.Namespace)
+                .ToList();
+            deletion.ForEach(copy => ends[copy.Id] = deletion[^1].Revision);
+        }
+
+        return ends;
+    }
 
     /// <summary>Always the oldest copy of the namespace that is furthest above its share.</summary>
     private static IEnumerable<KeptCopy> BeyondShares(ILookup<string, KeptCopy> owners, long limit)

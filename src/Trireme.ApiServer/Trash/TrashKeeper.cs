@@ -188,8 +188,14 @@ internal sealed class TrashKeeper(
         return new(id, owner ?? "", kind, entry.CreateRevision, entry.Value.Length)
         {
             Deleted = TrashStore.TimeOf(entry),
+            OwnerUid = isReadable ? OwnerUidOf(entry.Value.Span, kind) : null,
         };
     }
+
+    private static string? OwnerUidOf(ReadOnlySpan<byte> copy, CopyKind kind) =>
+        kind == CopyKind.Namespace
+            ? ObjectScanner.GetString(copy, "object", "metadata", "uid")
+            : ObjectScanner.GetString(copy, "namespaceUid");
 
     private async ValueTask<bool> IsKeptAsync(Deletion deletion, CancellationToken cancellationToken)
     {

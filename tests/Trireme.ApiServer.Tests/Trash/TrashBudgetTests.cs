@@ -26,6 +26,35 @@ public sealed class TrashBudgetTests
     }
 
     [Fact]
+    public void Of_namespaces_that_are_deleted_together_only_as_many_are_lost_as_do_not_fit()
+    {
+        var names = Enumerable.Range(0, 25).Select(number => $"preview-{number}").ToList();
+        names.ForEach(name => Delete(name, CopyKind.Namespace, 1));
+        names.ForEach(name => Delete(name, CopyKind.Other, 1));
+        names.ForEach(name => Delete(name, CopyKind.Other, 5_500));
+
+        Sweep();
+
+        Assert.Equal(names[2..], _trash.Where(copy => copy.Kind == CopyKind.Namespace).Select(copy => copy.Owner));
+        Assert.Equal(23 * 3, _trash.Count);
+    }
+
+    [Fact]
+    public void A_deletion_in_a_recreated_namespace_does_not_renew_the_former_one()
+    {
+        var former = DeleteNamespace("shop", 8_000);
+        DeletePreviews(45);
+        Delete("shop", CopyKind.Other, 1);
+        var recent = _trash[^1] = _trash[^1] with { OwnerUid = "second" };
+
+        DeleteNamespace("last", 20_000);
+
+        Assert.DoesNotContain(former[0], _trash);
+        Assert.Contains(recent, _trash);
+        Assert.Contains(_trash, copy => copy is { Owner: "preview-0", Kind: CopyKind.Namespace });
+    }
+
+    [Fact]
     public void Churn_in_one_namespace_takes_a_quarter_at_most()
     {
         DeletePreviews(62);
