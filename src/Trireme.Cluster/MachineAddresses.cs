@@ -16,7 +16,7 @@ public static class MachineAddresses
     {
         try
         {
-            return [.. NetworkInterface.GetAllNetworkInterfaces().SelectMany(i => i.GetIPProperties().UnicastAddresses).Select(a => a.Address)];
+            return [.. NetworkDevice.AllAddresses().Select(a => a.Address)];
         }
         catch (NetworkInformationException)
         {

@@ -32,7 +32,7 @@ public sealed record InterfaceAddress(string Device, IPAddress Address, int Pref
         const string OfIPv6 = "/proc/thread-self/net/if_inet6";
         try
         {
-            var four = IPv4Addresses.Read().Where(own => own.Address.GetAddressBytes() is not ([127, ..] or [169, 254, ..]));
+            var four = NetworkDevice.IPv4Addresses().Where(own => own.Address.GetAddressBytes() is not ([127, ..] or [169, 254, ..]));
             return [.. four, .. ParseIPv6(File.Exists(OfIPv6) ? File.ReadAllLines(OfIPv6) : [])];
         }
         catch (Exception e) when (e is NetworkInformationException or IOException)

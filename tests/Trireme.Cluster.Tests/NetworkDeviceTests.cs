@@ -3,7 +3,7 @@ using Trireme.TestKit.Network;
 
 namespace Trireme.Cluster.Tests;
 
-public class IPv4AddressesTests
+public class NetworkDeviceTests
 {
     [Fact]
     public void A_view_lists_the_addresses_only_after_a_change()
@@ -22,6 +22,39 @@ public class IPv4AddressesTests
     }
 
     [Fact]
+    public async Task An_interface_is_listed_whole_while_others_come_and_go()
+    {
+        using var node = new NetworkNamespace();
+        node.Ip("link add eth0 index 7 address 02:00:00:00:00:07 type bridge");
+        node.Ip("addr add 10.9.0.1/24 dev eth0");
+        node.Ip("addr add fd00::1/64 dev eth0 nodad");
+        var churn = Task.Run(
+            () =>
+            {
+                for (var pod = 0; pod < 30; pod++)
+                {
+                    node.Ip("link add pod type veth peer name peer");
+                    node.Ip("addr add 10.9.1.1/32 dev pod");
+                    node.Ip("link del pod");
+                }
+            },
+            TestContext.Current.CancellationToken
+        );
+
+        do
+        {
+            var device = node.Within(NetworkDevice.All).Single(found => found.Name == "eth0");
+            Assert.Equal((7, "020000000007", false), (device.Index, $"{device.Hardware}", device.IsUp));
+            Assert.Equal(
+                ["10.9.0.1/24", "fd00::1/64"],
+                device.Addresses.Select(own => $"{own.Address}/{own.PrefixLength}")
+            );
+        } while (!churn.IsCompleted);
+
+        await churn;
+    }
+
+    [Fact]
     public void Aliases_and_point_to_point_addresses_are_listed_under_their_interface()
     {
         using var network = new NetworkNamespace();
@@ -31,7 +64,7 @@ public class IPv4AddressesTests
         network.Ip("address add 2001:db8::1/64 dev left");
         network.Ip("address add 198.51.100.1 peer 198.51.100.2 dev right");
 
-        var listed = network.Within(IPv4Addresses.Read).Where(address => address.Device != "lo");
+        var listed = network.Within(NetworkDevice.IPv4Addresses).Where(address => address.Device != "lo");
 
         Assert.Equal(
             ["left 192.0.2.1/25", "left 192.0.2.200/32", "right 198.51.100.1/32"],

@@ -55,7 +55,7 @@ public sealed class AtomicFileTests : IDisposable
         Assert.Equal(AtomicFile.OwnerOnly, File.GetUnixFileMode(key));
         Assert.Equal(
             AtomicFile.OwnerOnly | UnixFileMode.UserExecute,
-            File.GetUnixFileMode(Path.GetDirectoryName(key))
+            File.GetUnixFileMode(Path.GetDirectoryName(key)!)
         );
     }
 }

@@ -1,9 +1,9 @@
 using System.Net;
-using System.Net.NetworkInformation;
 using Trireme.Chaos.Evidence;
 using Trireme.Cluster.Supervision;
 using Trireme.Lab;
 using Trireme.Lab.Remote;
+using Trireme.Primitives;
 
 namespace Trireme.Chaos.Faults;
 
@@ -73,7 +73,7 @@ internal sealed class SshFaults(SshLogin ssh, TimeProvider time)
     // Over when the machine is back: until its node counts as lost, a cluster without it would pass for whole.
     private async Task RebootAsync(Strike strike, string machine, CancellationToken cancellationToken)
     {
-        if (NetworkInterface.GetAllNetworkInterfaces().SelectMany(i => i.GetIPProperties().UnicastAddresses).Any(a => a.Address.Equals(ClusterFaults.AddressOf(strike, machine))))
+        if (NetworkDevice.AllAddresses().Any(a => a.Address.Equals(ClusterFaults.AddressOf(strike, machine))))
         {
             throw new FaultMissedException($"this command is running on {machine}, and a reboot would kill it");
         }

@@ -1,5 +1,4 @@
 using System.Net;
-using System.Net.NetworkInformation;
 using System.Net.Sockets;
 using Trireme.Api;
 using Trireme.Component.Kernel;
@@ -14,12 +13,7 @@ internal sealed class StaleConnections(AddressView addresses)
     private string? _applied;
 
     /// <summary>Every address, link-local ones too. It fails rather than leave one out.</summary>
-    public static IReadOnlyList<InterfaceAddress> ListAddresses() =>
-        [
-            .. from link in NetworkInterface.GetAllNetworkInterfaces()
-            from own in link.GetIPProperties().UnicastAddresses
-            select new InterfaceAddress(link.Name, own.Address, own.PrefixLength),
-        ];
+    public static IReadOnlyList<InterfaceAddress> ListAddresses() => NetworkDevice.AllAddresses();
 
     /// <summary>Selects those connections in the syntax of <c>ss</c>.</summary>
     public static string FilterFor(IEnumerable<IPAddress> current)

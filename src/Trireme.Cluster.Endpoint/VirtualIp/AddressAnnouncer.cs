@@ -22,7 +22,7 @@ internal sealed class AddressAnnouncer(IPAddress virtualIP, MachineConfig config
     /// <summary>Runs until cancelled.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
     {
-        using var view = new AddressView(IPv4Addresses.Read);
+        using var view = new AddressView(NetworkDevice.IPv4Addresses);
         while (!cancellationToken.IsCancellationRequested)
         {
             if (Holding(view) is { } device)

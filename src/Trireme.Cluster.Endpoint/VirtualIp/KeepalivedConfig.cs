@@ -1,6 +1,5 @@
 using System.Globalization;
 using System.Net;
-using System.Net.NetworkInformation;
 using System.Net.Sockets;
 using System.Text;
 using Trireme.Primitives;
@@ -109,8 +108,7 @@ internal sealed class KeepalivedConfig(MachineDirectory directory, MachineConfig
     }
 
     /// <summary>The network interface that has an address; null when none has.</summary>
-    public static string? InterfaceOf(IPAddress address) => NetworkInterface.GetAllNetworkInterfaces()
-        .FirstOrDefault(i => i.GetIPProperties().UnicastAddresses.Any(a => a.Address.Equals(address)))?.Name;
+    public static string? InterfaceOf(IPAddress address) => NetworkDevice.AllAddresses().Find(a => a.Address.Equals(address))?.Device;
 
     // keepalived joins adjacent quoted strings, as a shell does.
     private static string Quote(string text, string mark, string other) =>

@@ -1,6 +1,5 @@
 using System.Buffers.Binary;
 using System.Net;
-using System.Net.NetworkInformation;
 using System.Net.Sockets;
 using Trireme.Primitives;
 
@@ -122,10 +121,7 @@ internal static partial class VrrpProbe
     }
 
     private static int IndexOf(string device) =>
-        NetworkInterface
-            .GetAllNetworkInterfaces()
-            .First(candidate => candidate.Name == device)
-            .GetIPProperties()
-            .GetIPv6Properties()
-            .Index;
+        Libc.InterfaceIndex(device) is > 0 and var index
+            ? index
+            : throw new SocketException((int)SocketError.AddressNotAvailable);
 }

@@ -1,6 +1,5 @@
 using System.Globalization;
 using System.Net;
-using System.Net.NetworkInformation;
 using System.Net.Sockets;
 using System.Text;
 using System.Text.RegularExpressions;
@@ -253,9 +252,7 @@ internal static partial class PreflightPhase
     // Not the bridges of pods, Docker or libvirt, and no tunnel.
     private static bool IsNetworkCard(string device) => device is ['e', 'n' or 't', ..] or ['b', 'o', 'n', 'd', ..] or ['v', 'l', 'a', 'n', ..];
 
-    private static bool HasAddress(IPAddress address) => NetworkInterface.GetAllNetworkInterfaces()
-        .SelectMany(i => i.GetIPProperties().UnicastAddresses)
-        .Any(a => a.Address.Equals(address));
+    private static bool HasAddress(IPAddress address) => NetworkDevice.AllAddresses().Exists(a => a.Address.Equals(address));
 
     private static bool HasSupervisor(MachineDirectory directory) => ProcessLauncher.Recall(directory.PidFileOf("supervisor")) is not null;
 

@@ -26,7 +26,9 @@ internal sealed partial class ContainerdCheck(MachineDirectory directory, Engine
         foreach (var path in Directory.GetFiles(directory.ContainerdImports, "*.toml"))
         {
             var name = Path.GetFileName(path);
-            if (Toml.Find(Toml.Parse(await File.ReadAllTextAsync(path, cancellationToken), name), "version") is 1L or 2L)
+            if (
+                Toml.Find(Toml.Parse(await File.ReadAllTextAsync(path, cancellationToken), name), "version") is 1L or 2L
+            )
             {
                 throw new PhaseException($"{name} must use version 3 of containerd's format");
             }

@@ -22,7 +22,9 @@ internal static class Toml
 
     /// <summary>The value at the end of a path of keys; null if there is none.</summary>
     public static object? Find(object? root, params string[] path) =>
-        path.Aggregate(root, (node, key) => node is TomlTable table && table.TryGetValue(key, out var value) ? value : null);
+        path.Aggregate(root, (node, key) =>
+            node is TomlTable table && table.TryGetValue(key, out var value) ? value : null
+        );
 }
 
 [TomlSerializable(typeof(TomlTable))]

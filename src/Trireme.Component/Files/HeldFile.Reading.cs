@@ -17,7 +17,15 @@ public sealed partial class HeldFile
         const int NoFollowOrItself = 0x1100;
         const uint BasicFields = 0x7ff;
         FileStatus status = default;
-        if (Libc.Statx(Descriptor, ref name[0], NoFollowOrItself, BasicFields, ref Unsafe.As<FileStatus, long>(ref status)) == 0)
+        if (
+            Libc.Statx(
+                Descriptor,
+                ref name[0],
+                NoFollowOrItself,
+                BasicFields,
+                ref Unsafe.As<FileStatus, long>(ref status)
+            ) == 0
+        )
         {
             return status;
         }

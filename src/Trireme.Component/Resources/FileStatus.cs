@@ -71,6 +71,8 @@ public readonly struct FileStatus
         const int CurrentDirectory = -100;
         const uint BasicFields = 0x7ff;
         FileStatus status = default;
-        return Libc.Statx(CurrentDirectory, path, flags, BasicFields, ref Unsafe.As<FileStatus, long>(ref status)) == 0 ? status : null;
+        return Libc.Statx(CurrentDirectory, path, flags, BasicFields, ref Unsafe.As<FileStatus, long>(ref status)) == 0
+            ? status
+            : null;
     }
 }

@@ -1,5 +1,4 @@
 using System.Net;
-using System.Net.NetworkInformation;
 using System.Net.Sockets;
 using Microsoft.Extensions.Logging;
 using Trireme.Api.Routes;
@@ -252,9 +251,8 @@ internal sealed class AuthClient(
 
     private void Check(IPAddress address)
     {
-        var own = IPGlobalProperties
-            .GetIPGlobalProperties()
-            .GetUnicastAddresses()
+        var own = NetworkDevice
+            .AllAddresses()
             .Select(local => local.Address)
             .Concat([options.NodeAddress, options.VirtualIP ?? options.NodeAddress]);
         var refusal = view.Nodes is { IsWatched: true, IsKnown: true }

@@ -77,7 +77,10 @@ internal sealed class DevicePluginRegistry(CheckpointStore store, Action changed
         await plugin.ReadOptionsAsync(cancellationToken);
         lock (_lock)
         {
-            if (!_lastSeen.ContainsKey(offer.Name) && !store.TrySave(Path.Combine(Folder, Uri.EscapeDataString(offer.Name)), []))
+            if (
+                !_lastSeen.ContainsKey(offer.Name)
+                && !store.TrySave(Path.Combine(Folder, Uri.EscapeDataString(offer.Name)), [])
+            )
             {
                 throw new IOException($"cannot write the checkpoint of resource {offer.Name}");
             }

@@ -1,11 +1,11 @@
 using System.Globalization;
 using System.Net;
-using System.Net.NetworkInformation;
 using System.Net.Sockets;
 using System.Runtime.InteropServices;
 using Trireme.Component.Resources;
 using Trireme.Kubelet.Cgroups;
 using Trireme.Kubelet.Os;
+using Trireme.Primitives;
 using static Trireme.Component.Resources.KernelFile;
 
 namespace Trireme.Kubelet.NodeStatus;
@@ -88,11 +88,14 @@ internal sealed class Machine(string rootDirectory)
     /// <summary>Address of the interface that has the default route, else the first that is no loopback.</summary>
     public static string DefaultIP()
     {
-        var candidates = NetworkInterface.GetAllNetworkInterfaces()
-            .Where(i => i.OperationalStatus == OperationalStatus.Up && i.NetworkInterfaceType != NetworkInterfaceType.Loopback)
-            .Select(i => i.GetIPProperties())
-            .OrderByDescending(p => p.GatewayAddresses.Count > 0)
-            .SelectMany(p => p.UnicastAddresses)
+        static IEnumerable<string[]> Routes(string table) =>
+            KernelFile.Text($"/proc/thread-self/net/{table}").Split('\n').Select(line => line.Split([' ', '\t'], StringSplitOptions.RemoveEmptyEntries));
+        var routed = Routes("route").Where(route => route is [_, "00000000", ..]).Select(route => route[0])
+            .Concat(Routes("ipv6_route").Where(route => route is [_, "00", ..]).Select(route => route[^1])).ToHashSet();
+        var candidates = NetworkDevice.All()
+            .Where(i => i.IsUp && !i.IsLoopback)
+            .OrderByDescending(i => routed.Contains(i.Name))
+            .SelectMany(i => i.Addresses)
             .Select(a => a.Address)
             .Where(a => a.AddressFamily == AddressFamily.InterNetwork || (a.AddressFamily == AddressFamily.InterNetworkV6 && !a.IsIPv6LinkLocal));
         return (candidates.FirstOrDefault() ?? IPAddress.Loopback).ToString();

@@ -1,5 +1,5 @@
 using System.Net;
-using System.Net.NetworkInformation;
+using Trireme.Primitives;
 
 namespace Trireme.Lab.Network;
 
@@ -36,6 +36,5 @@ internal sealed class HostNetwork : IHostNetwork
     }
 
     /// <summary>The network interface that has an address in a range; null when none has.</summary>
-    private static string? Holder(string range) => NetworkInterface.GetAllNetworkInterfaces()
-        .FirstOrDefault(i => i.GetIPProperties().UnicastAddresses.Any(a => IPNetwork.Parse(range).Contains(a.Address)))?.Name;
+    private static string? Holder(string range) => NetworkDevice.AllAddresses().Find(a => IPNetwork.Parse(range).Contains(a.Address))?.Device;
 }

@@ -3,6 +3,7 @@ using System.Net.NetworkInformation;
 using Trireme.Api.Models.Discovery.V1;
 using Trireme.Api.Validation;
 using Trireme.Client.Informers;
+using Trireme.Primitives;
 using Trireme.Proxy.PodNetwork;
 
 namespace Trireme.Proxy.Detection;
@@ -51,7 +52,7 @@ internal static class OwnEndpoints
     {
         try
         {
-            var links = NetworkInterface.GetAllNetworkInterfaces().Select(link => link.Name).ToHashSet();
+            var links = NetworkDevice.All().Select(link => link.Name).ToHashSet();
             var attached = PodAttachment
                 .ReadAll(cniResults)
                 .Where(pod => pod.HostLink is { } link && links.Contains(link));

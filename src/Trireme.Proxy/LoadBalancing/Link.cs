@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.NetworkInformation;
 using Trireme.Api.Validation;
+using Trireme.Primitives;
 
 namespace Trireme.Proxy.LoadBalancing;
 
@@ -13,12 +14,11 @@ internal sealed record Link(string Name, int Index, PhysicalAddress Hardware)
     /// <summary>The machine's links with the networks that are on them, the smallest first.</summary>
     public static IReadOnlyList<(IPNetwork Network, Link Link)> All() =>
     [
-        .. from device in NetworkInterface.GetAllNetworkInterfaces()
-           where device.NetworkInterfaceType != NetworkInterfaceType.Loopback && device.GetPhysicalAddress().GetAddressBytes().Length == 6
-           let properties = device.GetIPProperties()
-           from own in properties.UnicastAddresses
+        .. from device in NetworkDevice.All()
+           where !device.IsLoopback && device.Hardware.GetAddressBytes().Length == 6
+           from own in device.Addresses
            where AddressRules.IsGlobalUnicast(own.Address)
            orderby own.PrefixLength descending
-           select (new IPNetwork(own.Address, own.PrefixLength), new Link(device.Name, properties.GetIPv4Properties().Index, device.GetPhysicalAddress())),
+           select (new IPNetwork(own.Address, own.PrefixLength), new Link(device.Name, device.Index, device.Hardware)),
     ];
 }

@@ -1,9 +1,9 @@
 using System.Net;
-using System.Net.NetworkInformation;
 using System.Text.Json.Nodes;
 using Microsoft.Extensions.Logging;
 using Trireme.Ceph;
 using Trireme.Ceph.Mounts;
+using Trireme.Primitives;
 using Trireme.Primitives.Processes;
 
 namespace Trireme.Volumes.Nodes;
@@ -84,11 +84,7 @@ internal sealed class UserspaceClients(NodePluginOptions options, CephClient cep
     private async Task<List<string>> LocalWatchersAsync(VolumeHandle volume, CancellationToken cancellationToken)
     {
         var status = await ceph.QueryRbdAsync(["status", volume.ImageSpec], cancellationToken);
-        var local = NetworkInterface
-            .GetAllNetworkInterfaces()
-            .SelectMany(link => link.GetIPProperties().UnicastAddresses)
-            .Select(unicast => unicast.Address)
-            .ToHashSet();
+        var local = NetworkDevice.AllAddresses().Select(own => own.Address).ToHashSet();
         return
         [
             .. status

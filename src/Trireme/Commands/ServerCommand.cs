@@ -1,7 +1,6 @@
 using System.CommandLine;
 using System.Globalization;
 using System.Net;
-using System.Net.NetworkInformation;
 using System.Net.Sockets;
 using Microsoft.Extensions.Logging;
 using Trireme.Api;
@@ -248,9 +247,9 @@ internal static class ServerCommand
     /// <summary>The addresses that listening on one means.</summary>
     private static IEnumerable<IPAddress> Reachable(IPAddress address) => !address.Equals(IPAddress.Any) && !address.Equals(IPAddress.IPv6Any)
         ? [address]
-        : NetworkInterface.GetAllNetworkInterfaces()
-            .Where(i => i.OperationalStatus == OperationalStatus.Up)
-            .SelectMany(i => i.GetIPProperties().UnicastAddresses)
+        : NetworkDevice.All()
+            .Where(i => i.IsUp)
+            .SelectMany(i => i.Addresses)
             .Select(a => a.Address)
             .Where(a => a.AddressFamily == AddressFamily.InterNetwork);
 
