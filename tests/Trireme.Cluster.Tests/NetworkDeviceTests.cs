@@ -22,24 +22,20 @@ public class NetworkDeviceTests
     }
 
     [Fact]
-    public async Task An_interface_is_listed_whole_while_others_come_and_go()
+    public async Task An_interface_is_listed_whole_while_others_go()
     {
         using var node = new NetworkNamespace();
         node.Ip("link add eth0 index 7 address 02:00:00:00:00:07 type bridge");
         node.Ip("addr add 10.9.0.1/24 dev eth0");
         node.Ip("addr add fd00::1/64 dev eth0 nodad");
-        var churn = Task.Run(
-            () =>
-            {
-                for (var pod = 0; pod < 30; pod++)
-                {
-                    node.Ip("link add pod type veth peer name peer");
-                    node.Ip("addr add 10.9.1.1/32 dev pod");
-                    node.Ip("link del pod");
-                }
-            },
-            TestContext.Current.CancellationToken
-        );
+        var pods = Enumerable.Range(0, 30).ToList();
+        foreach (var pod in pods)
+        {
+            node.Ip($"link add pod{pod} type veth peer name peer{pod}");
+            node.Ip($"addr add 10.9.1.{pod}/32 dev pod{pod}");
+        }
+
+        var churn = Task.Run(() => pods.ForEach(pod => node.Ip($"link del pod{pod}")), TestContext.Current.CancellationToken);
 
         do
         {

@@ -5,6 +5,7 @@
 
 catalog() {
   cat << 'END'
+ageing            100 lab busybox curl openssl | After 3,000 Jobs and 300 previews on old disks, nothing grows and failover is as fast
 applications      240 lab debian-12 python3 ceph-osd | Seven real applications do no worse with the defaults than with our additions off
 apply              60 lab mmdebstrap ssh sudo openssl rpmbuild | 'cluster apply' grows, upgrades and shrinks a cluster
 arm64              90 amd64 dotnet aarch64-linux-gnu-gcc qemu-aarch64 kubectl | The arm64 server runs under qemu-user
@@ -27,6 +28,7 @@ guests-upgrade     90 binary root amd64 dotnet git mmdebstrap ssh curl jq python
 import             20 binary root etcd jq kubectl helm kubeadm kube-apiserver kube-controller-manager | 'import' from Kubernetes
 incidents          30 lab python3 ceph-osd | The causes of public reports are repaired or reported within three minutes
 kernel-volumes     60 lab amd64 debian-12 busybox ceph-osd qemu-system-x86_64 | A guest's kernel mounts nfs, rbd and ceph
+kernel-limits      60 lab amd64 debian-12 busybox qemu-system-x86_64 | A guest's kernel enforces the size of local volumes, and runs 110 pods on cgroup v2
 large-store        30 binary etcd curl jq openssl | etcd and an API server restart with 2 GB of objects, in 8 GB of memory
 monitoring         45 lab curl python3 prometheus promtool prometheus-alertmanager | Scrapes work; alerts fire and resolve
 notifications       5 binary curl jq openssl python3 ntfy mailpit | A test alert reaches ntfy, and a mail server with TLS and a login
@@ -59,6 +61,7 @@ watchdog           60 amd64 debian-12 dotnet busybox qemu-system-x86_64 | A watc
 END
 }
 
+run_ageing() { "$system/ageing" "$binary" "$lab"; }
 run_applications() { "$system/applications-test" "$binary" "$lab"; }
 run_apply() { "$system/apply-test" "$binary" "$lab"; }
 run_arm64() { "$system/arm64-test"; }
@@ -124,6 +127,12 @@ run_kernel-volumes() {
   download_kernel kmod nfs-common nfs-kernel-server rpcbind libevent-core-2.1-7 libnfsidmap1 libwrap0
   trireme up --no-egress --storage
   "$system/kernel-volumes" "$binary" "$lab" "$work"
+}
+
+run_kernel-limits() {
+  download_kernel kmod
+  trireme up --no-egress --servers 1
+  "$system/kernel-volumes" "$binary" "$lab" "$work" quotas full_node
 }
 
 run_monitoring() {

@@ -118,6 +118,38 @@ stayed_available() {
     }' "$1"
 }
 
+# stays_level SAMPLES, for the lines "ROUND KIND NAME VALUE" of rounds from 1 on: the median of no value is higher in
+# the last third of the rounds than in the second. A missing value is 0. Counts may grow by 5% plus 10. The kind
+# "memory", in MiB, may grow by 10% in total, and each process by 20 more, which its uncollected garbage can take.
+# It prints the totals of each kind.
+stays_level() {
+  awk '
+    function median(key, last,    i, j, sorted, next_value) {
+      for (i = 1; i <= third; i++) {
+        next_value = value[key, last - third + i] + 0
+        for (j = i; j > 1 && sorted[j - 1] > next_value; j--) sorted[j] = sorted[j - 1]
+        sorted[j] = next_value
+      }
+      return (sorted[int((third + 1) / 2)] + sorted[int(third / 2) + 1]) / 2
+    }
+    { value[$2 " " $3, $1] += $4; kind[$2 " " $3] = $2; if ($1 > rounds) rounds = $1 }
+    END {
+      third = int(rounds / 3)
+      if (!third) { print "fewer than three rounds were sampled"; exit 1 }
+      for (key in kind) {
+        before = median(key, rounds - third); after = median(key, rounds)
+        second[kind[key]] += before; last[kind[key]] += after
+        if (after > (kind[key] == "memory" ? 1.1 * before + 20 : 1.05 * before + 10)) {
+          printf "          GROWS: %s, from %d to %d\n", key, before, after
+          grows = 1
+        }
+      }
+      for (name in second) printf "          %s: %d, then %d\n", name, second[name], last[name]
+      if (last["memory"] > 1.1 * second["memory"]) { print "          GROWS: all memory together"; grows = 1 }
+      exit grows
+    }' "$1"
+}
+
 # Waiting. A test may change these seconds, and redefine can_still_succeed to stop early.
 wait_limit=300 wait_interval=1
 can_still_succeed() { true; }
