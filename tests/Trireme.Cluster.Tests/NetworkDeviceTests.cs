@@ -35,7 +35,10 @@ public class NetworkDeviceTests
             node.Ip($"addr add 10.9.1.{pod}/32 dev pod{pod}");
         }
 
-        var churn = Task.Run(() => pods.ForEach(pod => node.Ip($"link del pod{pod}")), TestContext.Current.CancellationToken);
+        var churn = Task.Run(
+            () => pods.ForEach(pod => node.Ip($"link del pod{pod}")),
+            TestContext.Current.CancellationToken
+        );
 
         do
         {
