@@ -129,7 +129,8 @@ internal sealed class PodObjects : IPodObjects, IAsyncDisposable
         }
     }
 
-    /// <summary>Removes the Secrets and ConfigMaps that no pod refers to, and their namespaces' folders: <see cref="Release"/> knows only those that this process has read, and a pod may go while none runs.</summary>
+    /// <summary>Removes the Secrets and ConfigMaps that no pod refers to, and their namespaces' folders.</summary>
+    /// <remarks><see cref="Release"/> knows only those that this process has read, and a pod may go while none runs.</remarks>
     /// <param name="pods">All pods of the node.</param>
     public void Sweep(IEnumerable<Pod> pods)
     {

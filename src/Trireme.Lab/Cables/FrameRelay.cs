@@ -110,7 +110,8 @@ public sealed class FrameRelay : IAsyncDisposable
 
     private static Socket Open(string switchFile, string device, ushort frames)
     {
-        var socket = NamespaceSocket.Open(switchFile, () => LinkSocket.Open(Libc.InterfaceIndex(device) is > 0 and var index ? index : throw new LabException($"the switch has no port {device}"), frames));
+        var socket = NamespaceSocket.Open(
+            switchFile, () => LinkSocket.Open(Libc.InterfaceIndex(device) is > 0 and var index ? index : throw new LabException($"the switch has no port {device}"), frames));
         Set(socket, PacketLevel, OffloadHeader, 1);
         return socket;
     }
