@@ -16,7 +16,7 @@ internal static class Toml
         }
         catch (TomlException error)
         {
-            throw new PhaseException($"{name} is not valid TOML: {error.Message.ReplaceLineEndings(" ")}");
+            throw new PhaseException($"{name} is not valid TOML: {error.GetBaseException().Message.ReplaceLineEndings(" ")}");
         }
     }
 
