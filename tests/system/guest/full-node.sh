@@ -5,14 +5,19 @@ ready_pods() { k get deployment full -o 'jsonpath={.status.readyReplicas}'; }
 
 # Each pod holds an inotify instance, as a program that reloads its configuration does.
 step_full_node() {
-  local address
+  local address count
+  # A DNS replica may have come before the guest was cordoned, and would take one of the places.
+  kubectl -n kube-system delete pods --field-selector spec.nodeName=guest --wait=false > /dev/null
   create apps/v1 Deployment full "replicas: 0, selector: {matchLabels: {app: full}}, template: {metadata: {labels: {app: full}}, spec: {
     nodeSelector: {kubernetes.io/hostname: guest}, terminationGracePeriodSeconds: 1,
     tolerations: [{key: node.kubernetes.io/unschedulable, operator: Exists}],
     containers: [{name: c, image: 'localhost/kernel-volumes:1', resources: {limits: {memory: 16Mi}},
       command: [/bin/sh, -c, 'hostname > /index.html; httpd -h /; exec /bin/tail -f /index.html']}]}}"
-  k scale deployment full --replicas=110 > /dev/null
-  within 1500 outputs 110 ready_pods
+  # An emulated CPU cannot start them all within the runtime's timeouts.
+  for count in $(seq 10 10 110); do
+    k scale deployment full "--replicas=$count" > /dev/null
+    await outputs "$count" ready_pods
+  done
   ok "110 pods are ready"
   for address in $(k get pods -l app=full -o 'jsonpath={.items[*].status.podIP}'); do
     prints '^full-' lab exec server-1 -- curl -fsS --noproxy '*' --max-time 20 "http://$address/"
