@@ -16,7 +16,9 @@ internal static class Toml
         }
         catch (TomlException error)
         {
-            throw new PhaseException($"{name} is not valid TOML: {error.GetBaseException().Message.ReplaceLineEndings(" ")}");
+            throw new PhaseException(
+                $"{name} is not valid TOML: {error.GetBaseException().Message.ReplaceLineEndings(" ")}"
+            );
         }
     }
 

@@ -3,7 +3,7 @@
 
 ready_pods() { k get deployment full -o 'jsonpath={.status.readyReplicas}'; }
 
-# Each pod holds an inotify instance, as a program that reloads its configuration does.
+# Each pod holds an inotify instance, as a program that reloads its configuration does. On overlayfs, tail would poll.
 step_full_node() {
   local address count
   # A DNS replica may have come before the guest was cordoned, and would take one of the places.
@@ -12,7 +12,7 @@ step_full_node() {
     nodeSelector: {kubernetes.io/hostname: guest}, terminationGracePeriodSeconds: 1,
     tolerations: [{key: node.kubernetes.io/unschedulable, operator: Exists}],
     containers: [{name: c, image: 'localhost/kernel-volumes:1', resources: {limits: {memory: 16Mi}},
-      command: [/bin/sh, -c, 'hostname > /index.html; httpd -h /; exec /bin/tail -f /index.html']}]}}"
+      command: [/bin/sh, -c, 'hostname > /index.html; httpd -h /; touch /dev/shm/f; exec /bin/tail -f /dev/shm/f']}]}}"
   # An emulated CPU cannot start them all within the runtime's timeouts.
   for count in $(seq 10 10 110); do
     k scale deployment full "--replicas=$count" > /dev/null
