@@ -179,11 +179,15 @@ public sealed class IngressTests : IAsyncLifetime
     [Fact]
     public async Task The_slice_of_a_dead_replica_is_taken_out_of_service_by_another()
     {
-        // Both would choose the same ports on the one address that there is here: the second finds them taken.
-        var dying = _rig.Start();
+        // The replicas of all tests share one address and prefer the same ports. On one of those, the next test's replica would answer for the dead one.
+        using TempDirectory first = new(), second = new();
+        await Task.WhenAll(new[] { first, second }.Select(folder => File.WriteAllTextAsync(folder["ports"], "kube-system/trireme-ingress/http-80 64998\n", Rig.Token)));
+        var dying = _rig.Start(change: o => o with { StateFolder = first.Path });
         await ServeAsync();
-        await _rig.VisitorAsync(Own, Front);
-        _rig.Start("two");
+        Assert.Equal(64998, (await _rig.VisitorAsync(Own, Front)).Port);
+
+        // It wants the same port, and finds it taken.
+        await using var other = _rig.Start("two", o => o with { StateFolder = second.Path });
         var survivor = await _rig.VisitorAsync(Own, Front, node: "two");
 
         await dying.DisposeAsync();
