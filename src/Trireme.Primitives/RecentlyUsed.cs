@@ -18,9 +18,15 @@ public sealed class RecentlyUsed<TKey, TValue>(int capacity, IEqualityComparer<T
         _young[key] = value;
         if (_young.Count >= capacity / 2)
         {
-            (_young, _old) = (_old, _young);
-            _young.Clear();
+            DropUnused();
         }
+    }
+
+    /// <summary>Starts a new generation, which drops the entries that were not used in the present one.</summary>
+    public void DropUnused()
+    {
+        (_young, _old) = (_old, _young);
+        _young.Clear();
     }
 
     /// <summary>Finds an entry, which counts as using it.</summary>

@@ -7,6 +7,7 @@ namespace Trireme.ApiServer.Cacher;
 /// <remarks>
 /// Keeps the newest <see cref="CountMin"/> changes and everything younger than <see cref="AgeMin"/>, but no more than
 /// <see cref="CountMax"/> changes or <see cref="BytesMax"/> bytes of replaced versions, which nothing else holds any more.
+/// Older changes stay only within <see cref="OldBytesMax"/>, so that large objects which were deleted long ago take no memory.
 /// Invariant: every change after <see cref="Horizon"/> is here.
 /// </remarks>
 internal sealed class EventRing(TimeProvider time)
@@ -14,6 +15,7 @@ internal sealed class EventRing(TimeProvider time)
     public const int CountMin = 1024;
     public const int CountMax = 65_536;
     public const long BytesMax = 64L << 20;
+    public const long OldBytesMax = 1L << 20;
 
     /// <summary>A client that lost its server finds another and resumes well within this.</summary>
     public static readonly TimeSpan AgeMin = TimeSpan.FromSeconds(75);
@@ -71,5 +73,5 @@ internal sealed class EventRing(TimeProvider time)
     private bool MustEvictOldest(long now) =>
         _items.Count > CountMax
         || _bytes > BytesMax
-        || (_items.Count > CountMin && time.GetElapsedTime(_items[0].AddedAt, now) > AgeMin);
+        || ((_items.Count > CountMin || _bytes > OldBytesMax) && time.GetElapsedTime(_items[0].AddedAt, now) > AgeMin);
 }

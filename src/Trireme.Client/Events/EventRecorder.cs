@@ -33,6 +33,9 @@ public sealed class EventRecorder : IEventRecorder
     private const int MaxTracked = 8192;
     private const int MaxSimilar = 10;
     private static readonly TimeSpan s_similarWindow = TimeSpan.FromMinutes(10);
+
+    // Longer than the pause of a crash loop, whose events stay one series. Most objects, like a Job's pods, are never heard of again.
+    private static readonly TimeSpan s_seriesTimeout = TimeSpan.FromMinutes(6);
     private static readonly TimeSpan s_complaintInterval = TimeSpan.FromMinutes(1);
 
     private readonly IApiClient _client;
@@ -47,6 +50,7 @@ public sealed class EventRecorder : IEventRecorder
     private readonly RecentlyUsed<(string Object, string Type, string Reason), Similar> _similar = new(MaxTracked);
     private readonly RecentlyUsed<string, RateLimiter> _limits = new(MaxTracked);
     private long _serial;
+    private long _prunedAt;
     private long? _complainedAt;
 
     /// <param name="client">Where events are written.</param>
@@ -61,6 +65,7 @@ public sealed class EventRecorder : IEventRecorder
         _logger = logger;
         _time = time;
         _serial = time.GetUtcNow().UtcTicks;
+        _prunedAt = time.GetTimestamp();
         _queue = Channel.CreateBounded<Occurrence>(
             new BoundedChannelOptions(MaxWaiting) { FullMode = BoundedChannelFullMode.DropWrite, SingleReader = true }, _ => Interlocked.Increment(ref _dropped));
     }
@@ -91,6 +96,7 @@ public sealed class EventRecorder : IEventRecorder
         {
             await foreach (var occurrence in _queue.Reader.ReadAllAsync(cancellationToken))
             {
+                PruneEndedSeries();
                 await WriteAsync(occurrence, cancellationToken);
                 ComplainOfDropped();
             }
@@ -98,6 +104,17 @@ public sealed class EventRecorder : IEventRecorder
         catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
         {
             // Stopping: what is still queued is lost, as best effort goes.
+        }
+    }
+
+    private void PruneEndedSeries()
+    {
+        if (_time.GetElapsedTime(_prunedAt) >= s_seriesTimeout)
+        {
+            _prunedAt = _time.GetTimestamp();
+            _written.DropUnused();
+            _similar.DropUnused();
+            _limits.DropUnused();
         }
     }
 

@@ -421,6 +421,24 @@ public sealed class WatchTests
     }
 
     [Fact]
+    public void A_few_old_changes_are_forgotten_if_they_hold_much_memory()
+    {
+        var time = new FakeTimeProvider();
+        var ring = new EventRing(time);
+        var json = System.Text.Encoding.UTF8.GetBytes($$"""{"metadata":{"name":"a"},"data":{"bulk":"{{new string('x', 400_000)}}"} }""");
+        var large = new ObjectIndexer([]).Read(CacheHarness.Key("a"), "default", "a", json, new Revision(1));
+        for (var i = 1; i <= 50; i++)
+        {
+            ring.Add(new WatchCacheEvent(null, large, new Revision(i)));
+        }
+
+        Assert.Equal(Revision.None, ring.Horizon);
+        time.Advance(EventRing.AgeMin * 2);
+        ring.Expire();
+        Assert.Equal(new Revision(48), ring.Horizon);
+    }
+
+    [Fact]
     public async Task A_watch_ends_when_its_time_is_up()
     {
         await using var cache = new CacheHarness();

@@ -41,6 +41,25 @@ public sealed class EventRecorderTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task A_series_that_has_ended_is_forgotten_and_a_crash_loop_is_not()
+    {
+        _recorder.Event(Pod("quiet"), "Normal", "Started", "x");
+        for (var count = 1; count <= 5; count++)
+        {
+            _recorder.Event(Pod("looping"), "Normal", "Started", "x");
+            await UntilAsync(() => CountsOf("looping").Sum() == count);
+            _time.Advance(TimeSpan.FromMinutes(5.5));
+        }
+
+        _recorder.Event(Pod("quiet"), "Normal", "Started", "x");
+        await UntilAsync(() => CountsOf("quiet").Sum() == 2);
+        Assert.Equal([1, 1], CountsOf("quiet"));
+        Assert.Equal([5], CountsOf("looping"));
+
+        int[] CountsOf(string pod) => [.. _api.PeekAll<Event>().Where(e => e.InvolvedObject!.Name == pod).Select(e => e.Count ?? 0)];
+    }
+
+    [Fact]
     public async Task A_flood_about_one_object_is_cut_off_and_others_are_not()
     {
         for (var i = 0; i < 200; i++)
