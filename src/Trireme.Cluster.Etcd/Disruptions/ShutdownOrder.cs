@@ -41,7 +41,7 @@ public sealed record ShutdownOrder(
     ShutdownMachine[] Machines
 )
 {
-    /// <summary>The annotation in which a Node reports the ID of the order for which it has stopped its pods.</summary>
+    /// <summary>The annotation in which a Node reports how far it has stopped its pods.</summary>
     public const string StoppedAnnotation = "trireme.dev/pods-stopped";
 
     public const int MinTimeoutSeconds = 60;
@@ -56,6 +56,12 @@ public sealed record ShutdownOrder(
 
     /// <summary>The nodes whose pods had not stopped when the machines began to power off.</summary>
     public string[]? Late { get; init; }
+
+    /// <summary>Some of the pods that the deadline killed within their grace period.</summary>
+    public string[]? Killed { get; init; }
+
+    /// <summary>Whether all nodes have stopped their pods without claims, so that the others may follow.</summary>
+    public bool HaveClientsStopped { get; init; }
 
     /// <summary>How long a node has for its pods and volumes.</summary>
     [JsonIgnore]

@@ -15,7 +15,11 @@ namespace Trireme.Cluster.Shutdowns;
 public sealed record ShutdownPlan(ShutdownOrder Order, IReadOnlyList<string> Warnings, IReadOnlyList<string> StayOn);
 
 /// <summary>How a shutdown ended, and the nodes whose pods did not stop in time.</summary>
-public sealed record ShutdownResult(bool IsCancelled, IReadOnlyList<string> Late);
+public sealed record ShutdownResult(bool IsCancelled, IReadOnlyList<string> Late)
+{
+    /// <summary>Some of the pods that the deadline killed within their grace period.</summary>
+    public IReadOnlyList<string> Killed { get; init; } = [];
+}
 
 /// <summary>What <c>trireme shutdown</c> does. It needs the API, and etcd through a server's certificates.</summary>
 public sealed class ShutdownAdmin(
@@ -106,7 +110,7 @@ public sealed class ShutdownAdmin(
 
                 if (current.Stage == ShutdownStage.PoweringOff)
                 {
-                    return new(IsCancelled: false, current.Late ?? []);
+                    return new(IsCancelled: false, current.Late ?? []) { Killed = current.Killed ?? [] };
                 }
 
                 var nodes = await client.ListAsync<Node>(null, null, cancellationToken);

@@ -3,6 +3,7 @@ using Microsoft.Extensions.Logging;
 using Trireme.Api.Models;
 using Trireme.Api.Models.Coordination.V1;
 using Trireme.Api.Models.Core.V1;
+using Trireme.Api.Pods;
 using Trireme.Client;
 using Trireme.Cluster.Disruptions;
 using Trireme.Cluster.Membership;
@@ -23,13 +24,7 @@ internal sealed class ShutdownConductor(string boot, TimeProvider time, ILogger 
     public required Func<IReadOnlyList<EtcdMember>?> Members { get; init; }
 
     public static HashSet<string> StoppedAmong(IEnumerable<Node> nodes, ShutdownOrder order) =>
-        [
-            .. nodes
-                .Where(node =>
-                    node.Metadata.Annotations?.GetValueOrDefault(ShutdownOrder.StoppedAnnotation) == order.Id
-                )
-                .Select(node => node.Metadata.Name!),
-        ];
+        [.. ReportsOf(nodes, order).Where(node => node.Value.IsComplete).Select(node => node.Key)];
 
     public async Task StepAsync(DisruptionBoard board, IApiClient client, CancellationToken cancellationToken)
     {
@@ -58,9 +53,12 @@ internal sealed class ShutdownConductor(string boot, TimeProvider time, ILogger 
             time.GetElapsedTime(seen.Since),
             StoppedAmong(nodes ?? [], order),
             _allUpSince is { } since ? time.GetElapsedTime(since) : TimeSpan.Zero
-        );
+        )
+        {
+            Reports = ReportsOf(nodes ?? [], order),
+        };
         var next = ShutdownPolicy.Next(order, facts);
-        if (next?.Stage == order.Stage)
+        if (next == order)
         {
             return;
         }
@@ -69,7 +67,7 @@ internal sealed class ShutdownConductor(string boot, TimeProvider time, ILogger 
         logger.LogInformation("The cluster's shutdown is now: {Stage}", next?.Stage.ToString() ?? "Over");
         if (next is null)
         {
-            await RemoveReportsAsync(client, facts.Stopped, cancellationToken);
+            await RemoveReportsAsync(client, facts.Reports.Keys, cancellationToken);
         }
 
         AutomationPause? Apply(AutomationPause? pause)
@@ -82,6 +80,17 @@ internal sealed class ShutdownConductor(string boot, TimeProvider time, ILogger 
             return next is null && !order.KeepsPause ? null : pause with { Shutdown = next };
         }
     }
+
+    private static Dictionary<string, PodStopReport> ReportsOf(IEnumerable<Node> nodes, ShutdownOrder order) =>
+        nodes
+            .Select(node =>
+                KeyValuePair.Create(
+                    node.Metadata.Name!,
+                    PodStopReport.Parse(node.Metadata.Annotations?.GetValueOrDefault(ShutdownOrder.StoppedAnnotation))
+                )
+            )
+            .Where(node => node.Value.Order == order.Id)
+            .ToDictionary();
 
     // A machine that was removed in the meantime is not awaited. One that is off looks ready until a controller notices.
     private bool IsUp(ShutdownMachine machine, IReadOnlyList<Node> nodes, IReadOnlyList<Lease> leases)

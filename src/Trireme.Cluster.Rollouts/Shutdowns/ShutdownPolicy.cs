@@ -1,3 +1,4 @@
+using Trireme.Api.Pods;
 using Trireme.Cluster.Disruptions;
 
 namespace Trireme.Cluster.Shutdowns;
@@ -7,7 +8,11 @@ namespace Trireme.Cluster.Shutdowns;
 /// <param name="InStage">How long it has seen the current stage with a quorum.</param>
 /// <param name="Stopped">The nodes that have stopped their pods.</param>
 /// <param name="AllUpFor">How long every awaited machine has been up.</param>
-internal sealed record ShutdownFacts(string Boot, TimeSpan InStage, IReadOnlySet<string> Stopped, TimeSpan AllUpFor);
+internal sealed record ShutdownFacts(string Boot, TimeSpan InStage, IReadOnlySet<string> Stopped, TimeSpan AllUpFor)
+{
+    /// <summary>What the nodes have reported that have stopped at least their pods without claims.</summary>
+    public IReadOnlyDictionary<string, PodStopReport> Reports { get; init; } = new Dictionary<string, PodStopReport>();
+}
 
 /// <summary>Decides the next stage of a shutdown. Every server runs it, and a compare-and-swap picks one result.</summary>
 /// <remarks>
@@ -18,6 +23,8 @@ internal static class ShutdownPolicy
 {
     // Ceph and the applications need a moment after their machines.
     public static readonly TimeSpan SettleTime = TimeSpan.FromSeconds(90);
+
+    private const int MaxKilled = 20;
 
     // Workers learn of the order this much later than servers.
     private static readonly TimeSpan s_relayTime = TimeSpan.FromSeconds(6);
@@ -47,20 +54,22 @@ internal static class ShutdownPolicy
             return facts.InStage.TotalSeconds >= order.TimeoutSeconds ? starting : order;
         }
 
-        string[] late =
-        [
-            .. order
-                .Machines.Where(machine => machine is { IsNode: true, WasUp: true })
-                .Select(machine => machine.Name)
-                .Except(facts.Stopped),
-        ];
+        var nodes = order
+            .Machines.Where(machine => machine is { IsNode: true, WasUp: true })
+            .Select(machine => machine.Name)
+            .ToList();
+        string[] late = [.. nodes.Except(facts.Stopped)];
         return late.Length == 0 || facts.InStage >= order.PodTime + s_relayTime
             ? order with
             {
                 Stage = ShutdownStage.PoweringOff,
                 Late = late,
+                Killed = [.. facts.Reports.Values.SelectMany(report => report.Killed).Order().Take(MaxKilled)],
             }
-            : order;
+            : order with
+            {
+                HaveClientsStopped = order.HaveClientsStopped || nodes.TrueForAll(facts.Reports.ContainsKey),
+            };
     }
 
     /// <summary>Whether a machine powers off now.</summary>

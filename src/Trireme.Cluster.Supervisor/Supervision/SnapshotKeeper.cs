@@ -3,6 +3,7 @@ using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
 using Trireme.Client.Events;
 using Trireme.Cluster.Backups;
+using Trireme.Cluster.Disruptions;
 using Trireme.Cluster.Membership;
 using Trireme.Cluster.Snapshots;
 using Trireme.Primitives;
@@ -84,7 +85,8 @@ internal sealed class SnapshotKeeper(
     {
         try
         {
-            if (await IsBeingRestoredAsync(cancellationToken))
+            // While the cluster stops or starts, pods cannot run their hooks and some volumes are away.
+            if (PauseMarker.ShutdownIn(directory) is not null || await IsBeingRestoredAsync(cancellationToken))
             {
                 return true;
             }

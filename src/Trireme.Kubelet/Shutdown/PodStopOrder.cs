@@ -3,5 +3,9 @@ namespace Trireme.Kubelet.Shutdown;
 /// <summary>An order to stop all pods of this node, because the whole cluster is being turned off.</summary>
 /// <param name="Id">Identifies it.</param>
 /// <param name="Time">How long pods and volumes have together.</param>
-/// <param name="Annotation">The annotation of the Node that gets the ID when they have stopped.</param>
-public sealed record PodStopOrder(string Id, TimeSpan Time, string Annotation);
+/// <param name="Annotation">The annotation of the Node that gets the report.</param>
+public sealed record PodStopOrder(string Id, TimeSpan Time, string Annotation)
+{
+    /// <summary>Whether all nodes have stopped their pods without claims.</summary>
+    public bool HaveClientsStopped { get; init; }
+}

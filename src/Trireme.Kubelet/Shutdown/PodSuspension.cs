@@ -12,6 +12,7 @@ namespace Trireme.Kubelet.Shutdown;
 /// <summary>Stops the node's pods for a shutdown of the cluster, and keeps them bound, so that they restart in place.</summary>
 /// <remarks>
 /// <see cref="NodeShutdown"/> would fail them, and their replacements would all go to the first node that starts.
+/// Pods with claims stop after the others on all nodes, or after a third of the time, so that clients can flush to them.
 /// DNS, network and storage drivers run until the machine powers off, because pods on any node may still need them.
 /// </remarks>
 internal sealed class PodSuspension(KubeletOptions options, IApiClient client, TimeProvider time, ILogger logger)
@@ -44,7 +45,7 @@ internal sealed class PodSuspension(KubeletOptions options, IApiClient client, T
     /// <summary>The time in which the pod has to stop; null while it may run.</summary>
     public TimeSpan? GraceOf(Pod pod)
     {
-        if (_progress is not { } progress || IsInfrastructure(pod))
+        if (_progress is not { } progress || IsInfrastructure(pod) || (HasClaims(pod) && !progress.StopsClaims))
         {
             return null;
         }
@@ -57,6 +58,9 @@ internal sealed class PodSuspension(KubeletOptions options, IApiClient client, T
     /// <summary>Records that the pod has no containers and no mounted volumes.</summary>
     public void MarkStopped(Pod pod) => _progress?.Stopped.TryAdd(pod.Uid(), true);
 
+    /// <summary>Records that the deadline cut the pod's grace period short, and that it needed more.</summary>
+    public void MarkKilled(Pod pod) => _progress?.Killed.TryAdd($"{pod.Metadata.Namespace}/{pod.Metadata.Name}", true);
+
     internal async Task StepAsync(CancellationToken cancellationToken)
     {
         var order = options.FindStopOrder();
@@ -67,30 +71,34 @@ internal sealed class PodSuspension(KubeletOptions options, IApiClient client, T
                 "{Message}",
                 order is null ? "Starting the pods again" : "Stopping all pods, because the cluster is shutting down"
             );
-            foreach (var pod in Pods())
-            {
-                // A container that has had its SIGTERM may be half stopped, so a cancellation lets it finish and restart.
-                if (GraceOf(pod) is { } grace)
-                {
-                    Interrupt(pod.Uid(), grace);
-                }
-                else
-                {
-                    Wake(pod.Uid());
-                }
-            }
+            Notify(Pods());
+        }
+
+        if (order is null || _progress is not { } progress)
+        {
+            return;
+        }
+
+        var isWaitOver = order.HaveClientsStopped || time.GetElapsedTime(progress.Began) >= order.Time / 3;
+        if (isWaitOver && !progress.StopsClaims)
+        {
+            progress.StopsClaims = true;
+            Notify(Pods().Where(HasClaims));
         }
 
         // A kubelet that has just started knows none of its pods.
-        if (
-            _progress is { IsReported: false } progress
-            && HasListedPods()
-            && Pods().All(pod => IsInfrastructure(pod) || progress.Stopped.ContainsKey(pod.Uid()))
-        )
+        var running = Pods().Where(pod => !IsInfrastructure(pod) && !progress.Stopped.ContainsKey(pod.Uid())).ToList();
+        if (HasListedPods() && running.TrueForAll(HasClaims))
         {
-            progress.IsReported = await TryReportAsync(progress.Order, cancellationToken);
+            var report = new PodStopReport(order.Id, running.Count == 0, [.. progress.Killed.Keys.Order()]).ToString();
+            if (report != progress.Reported && await TryReportAsync(order, report, cancellationToken))
+            {
+                progress.Reported = report;
+            }
         }
     }
+
+    private static bool HasClaims(Pod pod) => VolumeClaims.NamesOf(pod).Any();
 
     // A CSI node plugin without a priority is known by the mounts that it shares with the node.
     private static bool IsInfrastructure(Pod pod)
@@ -98,12 +106,28 @@ internal sealed class PodSuspension(KubeletOptions options, IApiClient client, T
         var sharesMounts = pod.Containers()
             .SelectMany(container => container.VolumeMounts ?? [])
             .Any(mount => mount.MountPropagation == "Bidirectional");
-        return (pod.Spec?.Priority >= CriticalPriority || sharesMounts) && !VolumeClaims.NamesOf(pod).Any();
+        return (pod.Spec?.Priority >= CriticalPriority || sharesMounts) && !HasClaims(pod);
     }
 
-    private async Task<bool> TryReportAsync(PodStopOrder order, CancellationToken cancellationToken)
+    private void Notify(IEnumerable<Pod> pods)
     {
-        var report = new Node { Metadata = new() { Annotations = new() { [order.Annotation] = order.Id } } };
+        foreach (var pod in pods)
+        {
+            // A container that has had its SIGTERM may be half stopped, so a cancellation lets it finish and restart.
+            if (GraceOf(pod) is { } grace)
+            {
+                Interrupt(pod.Uid(), grace);
+            }
+            else
+            {
+                Wake(pod.Uid());
+            }
+        }
+    }
+
+    private async Task<bool> TryReportAsync(PodStopOrder order, string text, CancellationToken cancellationToken)
+    {
+        var report = new Node { Metadata = new() { Annotations = new() { [order.Annotation] = text } } };
         try
         {
             var patch = Patch.Merge(ModelJson.ToUtf8(report));
@@ -125,6 +149,10 @@ internal sealed class PodSuspension(KubeletOptions options, IApiClient client, T
 
         public ConcurrentDictionary<string, bool> Stopped { get; } = new();
 
-        public bool IsReported { get; set; }
+        public ConcurrentDictionary<string, bool> Killed { get; } = new();
+
+        public bool StopsClaims { get; set; }
+
+        public string? Reported { get; set; }
     }
 }

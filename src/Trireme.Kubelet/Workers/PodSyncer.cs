@@ -43,6 +43,8 @@ internal sealed class PodSyncer(
     TimeProvider time,
     ILogger<PodSyncer> logger) : IPodSyncer
 {
+    private const int KilledExitCode = 137;
+
     /// <summary>Init containers are short: their end is looked for more often than the runtime is relisted, at first.</summary>
     private static readonly TimeSpan s_initPeriod = TimeSpan.FromMilliseconds(400);
 
@@ -265,7 +267,13 @@ internal sealed class PodSyncer(
 
             statuses.Set(pod, PodStatusGenerator.AsUnready(status, time.GetUtcNow()));
             await runtime.KillPodAsync(pod, current, grace, cancellationToken);
-            SetStatus(pod, await ReadAsync(pod, cancellationToken), null, couldHaveRunning: true);
+            var stopped = await ReadAsync(pod, cancellationToken);
+            SetStatus(pod, stopped, null, couldHaveRunning: true);
+            var wasKilled = stopped.Containers.Any(after => after.Status.ExitCode == KilledExitCode && current.Containers.Any(before => before.Id == after.Id && before.IsRunning));
+            if (wasKilled && grace < pod.TerminationGracePeriod())
+            {
+                Suspension!.MarkKilled(pod);
+            }
         }
 
         try

@@ -216,7 +216,7 @@ internal static class KubeletCommand
             CephMonitors = new KnownMonitors(Environment.GetEnvironmentVariable(KnownMonitors.DirectoryVariable)).Read,
             IsAutomationPaused = PauseMarker.IsSetForComponent,
             FindStopOrder = () => PauseMarker.ShutdownForComponent() is { } order && order.Stops(Component.Fencing.BootClock.ReadBootId())
-                ? new(order.Id, order.PodTime, ShutdownOrder.StoppedAnnotation)
+                ? new(order.Id, order.PodTime, ShutdownOrder.StoppedAnnotation) { HaveClientsStopped = order.HaveClientsStopped }
                 : null,
             ImageMirror = parsed.GetValue(s_imageMirror) is { Length: > 0 } data ? MirrorOf(new(Path.GetFullPath(data))) : null,
             RegistryCredentialsFile = Environment.GetEnvironmentVariable(RegistryFiles.CredentialsVariable),

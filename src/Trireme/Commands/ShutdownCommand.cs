@@ -96,6 +96,7 @@ internal sealed class ShutdownCommand
         string[] problems =
         [
             .. result.Late.Select(node => $"the pods or volumes of {node} did not stop in time"),
+            .. result.Killed.Select(pod => $"pod {pod} was killed before its grace period had ended"),
             .. plan.StayOn.Select(machine => $"{machine} must be powered off by hand"),
         ];
         return problems.Length == 0

@@ -4,6 +4,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
 using Trireme.Api.Models;
 using Trireme.Client.Events;
+using Trireme.Cluster.Disruptions;
 using Trireme.Cluster.Snapshots;
 using Trireme.Cluster.Supervision;
 using Trireme.TestKit;
@@ -55,6 +56,21 @@ public sealed class SupervisorDeadlineTests : IEventRecorder, IDisposable
         await keeper.TendAsync(Token);
 
         Assert.Contains("--to /backups", Assert.Single(File.ReadLines(_temporary["calls"])), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task No_backup_starts_until_the_machines_are_back_from_a_shutdown()
+    {
+        await using var api = new TestApi();
+        var keeper = Keeper(api, "touch started");
+
+        PauseMarker.Set(Machine, true, new("order", default, 60, 60, []) { Stage = ShutdownStage.Starting });
+        await keeper.TendAsync(Token);
+        Assert.False(File.Exists(_temporary["started"]));
+
+        PauseMarker.Set(Machine, true);
+        await keeper.TendAsync(Token);
+        Assert.True(File.Exists(_temporary["started"]));
     }
 
     [Fact]

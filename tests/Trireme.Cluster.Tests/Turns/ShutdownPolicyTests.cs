@@ -1,3 +1,4 @@
+using Trireme.Api.Pods;
 using Trireme.Cluster.Disruptions;
 using Trireme.Cluster.Members;
 using Trireme.Cluster.Shutdowns;
@@ -76,6 +77,28 @@ public sealed class ShutdownPolicyTests
                 TimeSpan.FromSeconds(seconds)
             )
         );
+
+    [Theory]
+    [InlineData("first clients", null, false, "")]
+    [InlineData("first", "first clients", true, "")]
+    [InlineData("first shop/db-0", "first", false, "shop/db-0")]
+    public void The_reports_of_all_nodes_let_databases_stop_and_name_killed_pods(
+        string a,
+        string? b,
+        bool haveClientsStopped,
+        string killed
+    )
+    {
+        var reports = new Dictionary<string, string?> { ["a"] = a, ["b"] = b }
+            .Where(node => node.Value is not null)
+            .ToDictionary(node => node.Key, node => PodStopReport.Parse(node.Value));
+        var stopped = reports.Keys.Where(node => reports[node].IsComplete).ToHashSet();
+
+        var next = ShutdownPolicy.Next(s_order, new("boot-a", default, stopped, default) { Reports = reports })!;
+
+        Assert.Equal((haveClientsStopped, killed), (next.HaveClientsStopped, string.Join(' ', next.Killed ?? [])));
+        Assert.Equal(b is null, next == s_order);
+    }
 
     [Fact]
     public void No_machine_stops_after_it_or_the_cluster_has_started_again()

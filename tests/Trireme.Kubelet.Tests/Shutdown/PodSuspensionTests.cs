@@ -106,14 +106,68 @@ public sealed class PodSuspensionTests : IAsyncDisposable
             new() { Name = "v", PersistentVolumeClaim = hasClaim ? new() { ClaimName = "data" } : null },
         ];
 
-        await OrderAsync();
+        await OrderAsync(haveClientsStopped: true);
 
         Assert.Equal((keepsRunning, keepsRunning), (_suspension.GraceOf(_pod) is null, Report == "order-1"));
     }
 
-    private Task OrderAsync()
+    [Theory]
+    [InlineData(true, 0)]
+    [InlineData(false, 34)]
+    public async Task A_database_outlives_its_clients_for_at_most_a_third_of_the_time(bool haveStopped, int seconds)
     {
-        _order = new("order-1", TimeSpan.FromSeconds(100), "stopped");
+        var database = Pods.Make("db");
+        database.Metadata.Uid = "uid-of-database";
+        database.Spec!.Volumes =
+        [
+            new()
+            {
+                Name = "v",
+                PersistentVolumeClaim = new() { ClaimName = "data" },
+            },
+        ];
+        _pods.Add(database);
+
+        await OrderAsync();
+        Assert.Equal(("", 1), (Report, _interruptions));
+        await _rig.SyncAsync(_pod);
+        await StepAsync();
+        Assert.Equal(("order-1 clients", null), (Report, _suspension.GraceOf(database)));
+
+        _order = _order! with { HaveClientsStopped = haveStopped };
+        _rig.Time.Advance(TimeSpan.FromSeconds(seconds));
+        await StepAsync();
+        Assert.Equal((2, TimeSpan.FromSeconds(30)), (_interruptions, _suspension.GraceOf(database)));
+    }
+
+    [Theory]
+    [InlineData(3600, 137, true)]
+    [InlineData(3600, 0, false)]
+    [InlineData(30, 137, false)]
+    public async Task A_pod_that_the_deadline_kills_is_reported(int gracePeriod, int exitCode, bool isReported)
+    {
+        _pod.Spec!.TerminationGracePeriodSeconds = gracePeriod;
+        await _rig.SyncAsync(_pod);
+        await OrderAsync();
+        _rig.Cri.Intercept = call =>
+        {
+            if (call.StartsWith("StopContainer", StringComparison.Ordinal))
+            {
+                _rig.Cri.Exit("main", exitCode);
+            }
+
+            return null;
+        };
+
+        await _rig.SyncAsync(_pod);
+        await StepAsync();
+
+        Assert.Equal(isReported ? $"order-1 {_pod.Metadata.Namespace}/{_pod.Metadata.Name}" : "order-1", Report);
+    }
+
+    private Task OrderAsync(bool haveClientsStopped = false)
+    {
+        _order = new("order-1", TimeSpan.FromSeconds(100), "stopped") { HaveClientsStopped = haveClientsStopped };
         return StepAsync();
     }
 
