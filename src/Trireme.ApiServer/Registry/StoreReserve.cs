@@ -82,10 +82,10 @@ internal sealed class StoreReserve(StoreSpace? space, Func<long> changedBytes, T
         Interlocked.Add(ref _used, bytes);
     }
 
-    /// <summary>Takes room for something that the cluster can do without; false once three quarters are used.</summary>
+    /// <summary>Takes room for something that the cluster can do without; false from five sixths of <see cref="StoreSpace.MaxBytes"/> on, which is 75 % of etcd's quota.</summary>
     public bool TryTakeSpare(long bytes)
     {
-        var hasRoom = space is null || Volatile.Read(ref _used) < space.MaxBytes / 4 * 3;
+        var hasRoom = space is null || Volatile.Read(ref _used) < space.MaxBytes / 6 * 5;
         Interlocked.Add(ref _used, hasRoom ? bytes : 0);
         return hasRoom;
     }

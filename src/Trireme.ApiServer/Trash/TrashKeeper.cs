@@ -47,6 +47,10 @@ internal sealed class TrashKeeper(
     private static readonly TimeSpan s_tick = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan s_scanInterval = TimeSpan.FromHours(1);
 
+    // History fills the datastore too, and two compactions remove all of that.
+    private static readonly TimeSpan s_lastingShortage = TimeSpan.FromMinutes(15);
+
+    private long? _shortSince;
     private long _addedBytes;
     private long _skippedAt;
 
@@ -121,7 +125,7 @@ internal sealed class TrashKeeper(
             await Polling
                 .NextAsync(s_tick, time, cancellationToken)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            var (added, limit) = (Volatile.Read(ref _addedBytes), hasRoom(0) ? maxBytes : BytesWhenShort);
+            var (added, limit) = (Volatile.Read(ref _addedBytes), FindLimit());
 
             // Other servers add too, so a part of the bound is enough to look again.
             var mayBeOver = size is null || size + added > limit || added > limit / 8;
@@ -139,6 +143,13 @@ internal sealed class TrashKeeper(
                 logger.LogDebug("Failed to clean up the trash, will retry: {Error}", error.Message);
             }
         }
+    }
+
+    /// <summary>The size that the trash may have now.</summary>
+    internal long FindLimit()
+    {
+        _shortSince = hasRoom(0) ? null : _shortSince ?? time.GetTimestamp();
+        return _shortSince is { } since && time.GetElapsedTime(since) >= s_lastingShortage ? BytesWhenShort : maxBytes;
     }
 
     /// <summary>Removes expired copies, and more until the rest fits. Returns the size of that rest.</summary>

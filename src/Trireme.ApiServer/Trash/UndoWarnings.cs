@@ -37,8 +37,9 @@ internal sealed class UndoWarnings(IResourceReader reader, Func<string, long> me
     private static string DataWarning(List<string> claims)
     {
         var others = claims.Count > MaxNames ? $" and {claims.Count - MaxNames} more" : "";
-        return "this cannot be undone: the trash keeps only local volumes, and replicated ones while storage is under "
-            + $"{StorageUsage.CriticalPercent}% full, so the data of these claims will be erased: {string.Join(", ", claims.Take(MaxNames))}{others}";
+        return "this cannot be undone: the trash keeps only local volumes on nodes without disk pressure, and "
+            + $"replicated ones while storage is under {StorageUsage.CriticalPercent}% full, so the data of these claims "
+            + $"will be erased: {string.Join(", ", claims.Take(MaxNames))}{others}";
     }
 
     private IEnumerable<string> OfNamespace(string name)
@@ -66,13 +67,21 @@ internal sealed class UndoWarnings(IResourceReader reader, Func<string, long> me
             return false;
         }
 
-        var provisioner = ApiDocument.Parse(found.Json.Span).Metadata.GetAnnotation(LocalVolumes.ProvisionedBy);
+        var metadata = ApiDocument.Parse(found.Json.Span).Metadata;
+        var isLocal = metadata.GetAnnotation(LocalVolumes.ProvisionedBy) == LocalVolumes.Provisioner;
         var isKept =
-            provisioner == LocalVolumes.Provisioner
+            (isLocal && !HasDiskPressure(metadata.GetAnnotation(VolumeClaims.SelectedNode)))
             || found.Field("spec.persistentVolumeReclaimPolicy") == PersistentVolumeReclaimPolicy.Retain
             || (found.Field("spec.csi.driver") == ReplicatedStorage.Driver && !IsStorageNearlyFull());
         return !isKept;
     }
+
+    private bool HasDiskPressure(string? node) =>
+        node is not null
+        && reader.Get("", "nodes", null, node) is { } found
+        && ModelJson
+            .Read<Node>(found.Json.Span)
+            .Status?.Conditions?.Exists(condition => condition is { Type: "DiskPressure", Status: "True" }) == true;
 
     private bool IsStorageNearlyFull() =>
         reader.Get("", "configmaps", "kube-system", ReplicatedStorage.StatusConfigMap) is { } status

@@ -100,11 +100,15 @@ internal sealed class DiskBudget(KubeletOptions options)
     }
 
     /// <summary>Makes room for the trash. While images may yet free some, it stays unless evictions are near.</summary>
-    public async Task<bool> CanKeepTrashAsync(string directory, CancellationToken cancellationToken)
+    /// <param name="directory">Where it is.</param>
+    /// <param name="isRecent">What was just deleted is the most likely to be wanted back, so only pods come first.</param>
+    /// <param name="cancellationToken">Stops the deletions.</param>
+    public async Task<bool> CanKeepTrashAsync(string directory, bool isRecent, CancellationToken cancellationToken)
     {
         var spare = await MakeRoomAsync(DiskUse.Trash, directory, 0, cancellationToken);
         var isEvictionFar = SpareBytes(DiskUse.Workloads, directory) > -spare;
         return spare > 0
+            || (isRecent && SpareBytes(DiskUse.Workloads, directory) > 0)
             || (isEvictionFar && (await MeasureAsync(DiskUse.UnusedImages, cancellationToken)).IsIncomplete);
     }
 

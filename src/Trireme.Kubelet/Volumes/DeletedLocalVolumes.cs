@@ -17,9 +17,12 @@ internal sealed class DeletedLocalVolumes(
     string node,
     LocalVolumeDirectories directories,
     IApiClient client,
+    TimeProvider time,
     ILogger logger
 ) : IDeletedVolumes, IReclaimable
 {
+    private static readonly TimeSpan s_recent = TimeSpan.FromHours(1);
+
     private readonly Lock _lock = new();
     private Task _sweep = Task.CompletedTask;
 
@@ -61,7 +64,8 @@ internal sealed class DeletedLocalVolumes(
     }
 
     public async Task<bool> CanStayAsync(string name, CancellationToken cancellationToken) =>
-        Directory.Exists(directories.PathOf(name)) && await directories.CanKeepTrashAsync(cancellationToken);
+        Directory.Exists(directories.PathOf(name))
+        && await directories.CanKeepTrashAsync(IsRecent(name), cancellationToken);
 
     public Task<ReclaimableSpace> MeasureAsync(CancellationToken cancellationToken) =>
         Task.FromResult(new ReclaimableSpace(Folder, Bytes));
@@ -99,6 +103,9 @@ internal sealed class DeletedLocalVolumes(
 
     private static long RecordedSize(FileInfo note) =>
         long.TryParse(KernelFile.Text(note.FullName), CultureInfo.InvariantCulture, out var bytes) ? bytes : 0;
+
+    private bool IsRecent(string name) =>
+        time.GetUtcNow() - File.GetLastWriteTimeUtc(Path.Combine(Folder, name)) < s_recent;
 
     private FileInfo[] Notes() =>
         Directory.Exists(Folder)

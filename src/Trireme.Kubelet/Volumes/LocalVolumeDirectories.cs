@@ -20,7 +20,7 @@ internal sealed class LocalVolumeDirectories(string parent, DiskBudget budget)
     public async Task<long> ConfirmRoomAsync(DiskUse use, long bytes, CancellationToken cancellationToken) =>
         Math.Max(0, await budget.ConfirmRoomAsync(use, EnsureParent(), bytes, cancellationToken));
 
-    public Task<bool> CanKeepTrashAsync(CancellationToken cancellationToken) => budget.CanKeepTrashAsync(EnsureParent(), cancellationToken);
+    public Task<bool> CanKeepTrashAsync(bool isRecent, CancellationToken cancellationToken) => budget.CanKeepTrashAsync(EnsureParent(), isRecent, cancellationToken);
 
     /// <summary>Frees space as <see cref="DiskBudget.MakeRoomAsync"/> does, and returns what the use may take now.</summary>
     public Task<long> MakeRoomAsync(DiskUse use, long bytes, CancellationToken cancellationToken) =>

@@ -51,7 +51,7 @@ internal sealed class LocalVolumeProvisioner
         string node, LocalVolumeDirectories directories, IPersistentVolumes mounted, IApiClient client, IInformerFactory informers,
         IEventRecorder events, TimeProvider time, ILogger<LocalVolumeProvisioner> logger, Func<string, long>? sizeOf = null)
     {
-        (_time, _deleted) = (time, new DeletedLocalVolumes(node, directories, client, logger) { SizeOf = sizeOf ?? (_ => 0) });
+        (_time, _deleted) = (time, new DeletedLocalVolumes(node, directories, client, time, logger) { SizeOf = sizeOf ?? (_ => 0) });
         (_node, _directories, _mounted, _client, _events, _logger) = (node, directories, mounted, client, events, logger);
         _queue = new WorkQueue<NamespacedName>(time, TimeSpan.FromMilliseconds(50));
         var own = new ListOptions { FieldSelector = $"{LocalVolumes.NodeField}={node}" };

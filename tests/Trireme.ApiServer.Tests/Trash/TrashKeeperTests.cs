@@ -14,11 +14,12 @@ public sealed class TrashKeeperTests : IAsyncDisposable
     private readonly InMemoryStore _store = new();
     private readonly TrashStore _trash;
     private readonly TrashKeeper _keeper;
+    private bool _hasRoom;
 
     public TrashKeeperTests()
     {
         _trash = new(_store, "/registry/", TimeSpan.FromHours(24), _time);
-        _keeper = new(_trash, null!, long.MaxValue, _ => false, _time, NullLogger.Instance);
+        _keeper = new(_trash, null!, long.MaxValue, _ => _hasRoom, _time, NullLogger.Instance);
     }
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
@@ -38,6 +39,29 @@ public sealed class TrashKeeperTests : IAsyncDisposable
         Assert.Equal(["young"], await NamesAsync());
         Assert.Single(await _trash.ScanAsync("", Token).ToListAsync(Token));
         Assert.Null(await _trash.ReadGapAsync(Token));
+    }
+
+    [Fact]
+    public void The_trash_shrinks_only_for_a_shortage_that_compaction_has_not_ended()
+    {
+        (bool HasRoom, int Minutes)[] course =
+        [
+            (false, 0),
+            (false, 14),
+            (true, 1),
+            (false, 1),
+            (false, 14),
+            (false, 1),
+        ];
+
+        var shrinks = course.Select(step =>
+        {
+            _hasRoom = step.HasRoom;
+            _time.Advance(TimeSpan.FromMinutes(step.Minutes));
+            return _keeper.FindLimit() < long.MaxValue;
+        });
+
+        Assert.Equal([false, false, false, false, false, true], shrinks.ToList());
     }
 
     [Fact]

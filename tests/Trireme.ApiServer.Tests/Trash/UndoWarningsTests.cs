@@ -67,6 +67,38 @@ public sealed class UndoWarningsTests : IAsyncDisposable
     }
 
     [Theory]
+    [InlineData("False", 0)]
+    [InlineData("True", 1)]
+    public async Task A_local_volume_is_named_if_its_node_has_disk_pressure(string pressure, int warnings)
+    {
+        await _api.WithNamespaceAsync("shop");
+        await CreateAsync(
+            "/api/v1/nodes",
+            $"metadata:\n  name: n1\nstatus:\n  conditions: [{{type: DiskPressure, status: '{pressure}'}}]"
+        );
+        await CreateAsync(
+            "/api/v1/persistentvolumes",
+            $$"""
+            metadata:
+              name: pv
+              annotations: { {{LocalVolumes.ProvisionedBy}}: {{LocalVolumes.Provisioner}}, {{VolumeClaims.SelectedNode}}: n1}
+            spec: {accessModes: [ReadWriteOnce], capacity: {storage: 1Gi}, persistentVolumeReclaimPolicy: Delete, hostPath: {path: /tmp/x} }
+            """
+        );
+        await CreateAsync(
+            Shop + "/persistentvolumeclaims",
+            """
+            metadata: {name: orders}
+            spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}, volumeName: pv}
+            """
+        );
+
+        (await _api.DeleteAsync(Shop)).Demand();
+
+        Assert.Equal(warnings, _api.Warnings.Count);
+    }
+
+    [Theory]
     [InlineData(400, 0)]
     [InlineData(600, 1)]
     public async Task A_namespace_that_may_not_fit_gets_a_warning(int kibibytes, int warnings)

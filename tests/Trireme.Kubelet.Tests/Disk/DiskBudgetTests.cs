@@ -84,7 +84,17 @@ public sealed class DiskBudgetTests : IDisposable
         _free = () => free;
         Hold(DiskUse.UnusedImages, 0).IsFailing = isSilent;
 
-        Assert.Equal(stays, await _budget.CanKeepTrashAsync(_directory.Path, Token));
+        Assert.Equal(stays, await _budget.CanKeepTrashAsync(_directory.Path, isRecent: false, Token));
+    }
+
+    [Theory]
+    [InlineData(101, true)]
+    [InlineData(100, false)]
+    public async Task A_volume_that_was_just_deleted_gives_way_only_to_pods(long free, bool stays)
+    {
+        _free = () => free;
+
+        Assert.Equal(stays, await _budget.CanKeepTrashAsync(_directory.Path, isRecent: true, Token));
     }
 
     [Fact]
