@@ -123,7 +123,7 @@ internal sealed class ImageGarbageCollector(ICri cri, double highThreshold, doub
     private static bool IsKept(Cri.V1.Image image) =>
         image.Pinned || image.RepoTags.Concat(image.RepoDigests).Any(n => n.StartsWith(ImportedPrefix, StringComparison.Ordinal));
 
-    /// <summary>What may be removed: pulled images before imported ones, and the longest unused first.</summary>
+    /// <summary>What may be removed: pulled images before imported ones that a later version has replaced, and the longest unused first.</summary>
     private async Task<List<Cri.V1.Image>> UnusedAsync(CancellationToken cancellationToken)
     {
         var images = await cri.ListImagesAsync(cancellationToken);
@@ -132,6 +132,7 @@ internal sealed class ImageGarbageCollector(ICri cri, double highThreshold, doub
                 .Concat(c.Annotations.TryGetValue(RuntimeLabels.ImageVolumes, out var volumes) ? volumes.Split(',', StringSplitOptions.RemoveEmptyEntries) : [])).ToHashSet();
         var now = time.GetUtcNow();
         var unused = new List<(DateTimeOffset LastUsed, Cri.V1.Image Image)>();
+        HashSet<string> superseded;
         lock (_lock)
         {
             var hasYoung = false;
@@ -155,13 +156,24 @@ internal sealed class ImageGarbageCollector(ICri cri, double highThreshold, doub
             }
 
             _hasYoungImages = hasYoung;
+            superseded = FindSuperseded(images);
             foreach (var gone in _usage.Keys.Except(images.Select(i => i.Id)).ToList())
             {
                 _usage.Remove(gone);
             }
         }
 
-        return [.. unused.OrderByDescending(u => IsPulled(u.Image)).ThenBy(u => u.LastUsed).Select(u => u.Image)];
+        return [.. unused.Where(u => IsPulled(u.Image) || superseded.Contains(u.Image.Id)).OrderByDescending(u => IsPulled(u.Image)).ThenBy(u => u.LastUsed).Select(u => u.Image)];
+    }
+
+    // An import may be the only source of an image. An evicted pod, or one that fails over to this node, could never start without it.
+    private HashSet<string> FindSuperseded(IReadOnlyList<Cri.V1.Image> images)
+    {
+        var arrivals = images.SelectMany(image => image.RepoTags.Select(RepositoryOf), (image, repository) => (repository, image.Id))
+            .ToLookup(tag => tag.repository, tag => _usage[tag.Id].FirstSeen);
+        return [.. images.Where(image => image.RepoTags.All(tag => arrivals[RepositoryOf(tag)].Max() > _usage[image.Id].FirstSeen)).Select(image => image.Id)];
+
+        static string RepositoryOf(string tag) => ImageReference.TryParse(tag, out var name) ? $"{name.Registry}/{name.Repository}" : tag;
     }
 
     private readonly record struct Usage(DateTimeOffset FirstSeen, DateTimeOffset LastUsed);

@@ -16,6 +16,7 @@ public sealed class ImageGarbageCollectorTests
         var cri = new FakeCri(time) { ImagePlace = directory.Path };
         cri.AddImage("localhost/trireme-pause:1");
         cri.AddImage("example.org/unused:1");
+        cri.MarkImagesPulled();
         var collector = new ImageGarbageCollector(cri, 0, 0, time, NullLogger<ImageGarbageCollector>.Instance);
 
         // Just pulled, its container is not made yet.
@@ -28,5 +29,24 @@ public sealed class ImageGarbageCollectorTests
 
         async Task<IEnumerable<string>> ImagesAsync() =>
             (await cri.ListImagesAsync(TestContext.Current.CancellationToken)).SelectMany(i => i.RepoTags).Order(StringComparer.Ordinal);
+    }
+
+    [Fact]
+    public async Task An_imported_image_outlasts_disk_pressure_unless_a_later_version_has_arrived()
+    {
+        var (time, token) = (new FakeTimeProvider(Pods.Noon), TestContext.Current.CancellationToken);
+        var cri = new FakeCri(time);
+        var collector = new ImageGarbageCollector(cri, 0, 0, time, NullLogger<ImageGarbageCollector>.Instance);
+        string[][] imports = [["example.org/db:1", "example.org/web:1"], ["example.org/web:2"], []];
+
+        foreach (var archive in imports)
+        {
+            Array.ForEach(archive, cri.AddImage);
+            await collector.RemoveUnusedAsync(() => Task.FromResult(false), token);
+            time.Advance(TimeSpan.FromMinutes(3));
+        }
+
+        var left = (await cri.ListImagesAsync(token)).SelectMany(image => image.RepoTags);
+        Assert.Equal(["example.org/db:1", "example.org/web:2"], left.Order(StringComparer.Ordinal));
     }
 }

@@ -44,6 +44,7 @@ public sealed class ImageVolumeTests : IAsyncDisposable
     {
         await _rig.SyncAsync(Make("main"));
         _rig.Cri.AddImage("example.org/unused:1");
+        _rig.Cri.MarkImagesPulled();
         _rig.Cri.ImagePlace = Path.GetTempPath();
         var collector = new ImageGarbageCollector(_rig.Cri, 0, 0, _rig.Time, NullLogger<ImageGarbageCollector>.Instance);
 

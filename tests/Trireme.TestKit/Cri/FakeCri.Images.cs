@@ -23,6 +23,18 @@ public sealed partial class FakeCri
         }
     }
 
+    /// <summary>Gives each image the digest that only those from a registry have.</summary>
+    public void MarkImagesPulled()
+    {
+        lock (_lock)
+        {
+            foreach (var image in _images.Values.Distinct())
+            {
+                image.RepoDigests.Add($"{image.RepoTags[0]}@sha256:1");
+            }
+        }
+    }
+
     public Task<IReadOnlyList<Image>> ListImagesAsync(CancellationToken cancellationToken)
     {
         lock (_lock)
