@@ -10,19 +10,28 @@ public sealed record CertificateFacts(DateTimeOffset? CertificatesEnd, DateTimeO
 {
     private const string Certificates = "trireme.dev/certificates-end";
     private const string Authorities = "trireme.dev/authorities-end";
+    private const string Overdue = "trireme.dev/certificates-overdue";
+
+    /// <summary>When the first of its certificates is overdue for renewal; null for a release that does not say.</summary>
+    public DateTimeOffset? CertificatesOverdue { get; init; }
 
     /// <summary>Of what a machine has on its disk.</summary>
-    public static CertificateFacts Of(CertificateInventory inventory) => new(inventory.LeavesEnd, inventory.AuthoritiesEnd);
+    public static CertificateFacts Of(CertificateInventory inventory) => new(inventory.LeavesEnd, inventory.AuthoritiesEnd) { CertificatesOverdue = inventory.LeavesOverdue };
 
     /// <summary>Reads what a machine has said.</summary>
-    public static CertificateFacts Of(Node node) => new(Read(node, Certificates), Read(node, Authorities));
+    public static CertificateFacts Of(Node node) => new(Read(node, Certificates), Read(node, Authorities))
+    {
+        // After a downgrade the annotation stays behind while the certificates are renewed.
+        CertificatesOverdue = Read(node, Overdue) is { } overdue && overdue >= Read(node, Certificates) - CertificateEntry.LeafAlarm ? overdue : null,
+    };
 
     /// <summary>The annotations of its Node.</summary>
-    public IReadOnlyDictionary<string, string?> ToAnnotations() => new Dictionary<string, string?> { [Certificates] = Write(CertificatesEnd), [Authorities] = Write(AuthoritiesEnd) };
+    public IReadOnlyDictionary<string, string?> ToAnnotations() =>
+        new Dictionary<string, string?> { [Certificates] = Write(CertificatesEnd), [Authorities] = Write(AuthoritiesEnd), [Overdue] = Write(CertificatesOverdue) };
 
     /// <summary>What a person should do something about; null when all is well.</summary>
     /// <param name="now">The time by which it is judged.</param>
-    public string? LeafWarning(DateTimeOffset now) => Judge(CertificatesEnd, authority: false, now) is { } when
+    public string? LeafWarning(DateTimeOffset now) => Judge(CertificatesEnd, authority: false, now, CertificatesOverdue) is { } when
         ? $"a certificate {when} and is overdue for renewal: run 'trireme certs check' and 'trireme certs renew' on that machine" : null;
 
     /// <inheritdoc cref="LeafWarning"/>
@@ -39,7 +48,8 @@ public sealed record CertificateFacts(DateTimeOffset? CertificatesEnd, DateTimeO
             .Select(g => $"on {string.Join(", ", g.Order(StringComparer.Ordinal))} {g.Key}");
     }
 
-    private static string? Judge(DateTimeOffset? end, bool authority, DateTimeOffset now) => end is { } at && CertificateEntry.Judge(at, authority, now) is var health && health != CertificateHealth.Ok
+    private static string? Judge(DateTimeOffset? end, bool authority, DateTimeOffset now, DateTimeOffset? overdue = null) =>
+        end is { } at && CertificateEntry.Judge(at, authority, now, overdue) is var health && health != CertificateHealth.Ok
         ? string.Create(CultureInfo.InvariantCulture, $"{(health == CertificateHealth.Expired ? "expired on" : "expires on")} {at:yyyy-MM-dd}") : null;
 
     private static DateTimeOffset? Read(Node node, string name) =>

@@ -54,8 +54,15 @@ public sealed record CertificateEntry(
         !Authority && Begins is { } begins && Ends is { } ends && CertificateInspection.IsExpiring(begins, ends, now);
 
     /// <summary>What an end means now.</summary>
-    public static CertificateHealth Judge(DateTimeOffset ends, bool authority, DateTimeOffset now) =>
-        ends <= now ? CertificateHealth.Expired : ends - now < (authority ? AuthorityAlarm : LeafAlarm) ? CertificateHealth.EndsSoon : CertificateHealth.Ok;
+    /// <param name="ends">The end.</param>
+    /// <param name="authority">Whether it is a CA's.</param>
+    /// <param name="now">The time by which it is judged.</param>
+    /// <param name="overdue">From when on to warn, if the lifetime is known.</param>
+    public static CertificateHealth Judge(DateTimeOffset ends, bool authority, DateTimeOffset now, DateTimeOffset? overdue = null) =>
+        ends <= now ? CertificateHealth.Expired : now > (overdue ?? ends - (authority ? AuthorityAlarm : LeafAlarm)) ? CertificateHealth.EndsSoon : CertificateHealth.Ok;
+
+    /// <summary>When a certificate should long have been renewed. One that lives for less than a year is overdue in its last twelfth.</summary>
+    internal static DateTimeOffset? OverdueAt(DateTimeOffset? begins, DateTimeOffset? ends) => ends - ((ends - begins) / 12 is { } part && part < LeafAlarm ? part : LeafAlarm);
 }
 
 /// <summary>All certificates of a machine.</summary>
@@ -90,6 +97,9 @@ public sealed record CertificateInventory(IReadOnlyList<CertificateEntry> Entrie
     /// <summary>When the first certificate ends that is no authority; null when none can be read.</summary>
     public DateTimeOffset? LeavesEnd => Entries.Where(e => !e.Authority).Min(e => e.Ends);
 
+    /// <summary>When the first of those is overdue for renewal; null when none can be read.</summary>
+    public DateTimeOffset? LeavesOverdue => Entries.Where(e => !e.Authority).Min(e => CertificateEntry.OverdueAt(e.Begins, e.Ends));
+
     /// <summary>When the first authority ends; null when none can be read.</summary>
     /// <remarks>One that is only trusted, because it is on its way in or out, may end.</remarks>
     public DateTimeOffset? AuthoritiesEnd => Entries.Where(e => e.Authority).DistinctBy(e => e.Name).Min(e => e.Ends);
@@ -119,7 +129,8 @@ public sealed record CertificateInventory(IReadOnlyList<CertificateEntry> Entrie
         }
 
         var (issuer, begins, ends) = certificate;
-        return new CertificateEntry(name, purpose, issuer, begins, ends, authority, renewal, now < begins ? CertificateHealth.NotYetValid : CertificateEntry.Judge(ends, authority, now));
+        var state = CertificateEntry.Judge(ends, authority, now, authority ? null : CertificateEntry.OverdueAt(begins, ends));
+        return new CertificateEntry(name, purpose, issuer, begins, ends, authority, renewal, now < begins ? CertificateHealth.NotYetValid : state);
     }
 
     private static Validity[]? Load(MachineDirectory directory, string name)

@@ -22,7 +22,11 @@ public sealed record CertificateReport
 /// <param name="Name">Name of the machine.</param>
 /// <param name="CertificatesEnd">When the first of its certificates ends; null when it has not said.</param>
 /// <param name="AuthoritiesEnd">When the first authority ends that it uses; null when it has not said.</param>
-public sealed record MachineCertificates(string Name, DateTimeOffset? CertificatesEnd, DateTimeOffset? AuthoritiesEnd);
+public sealed record MachineCertificates(string Name, DateTimeOffset? CertificatesEnd, DateTimeOffset? AuthoritiesEnd)
+{
+    /// <summary>When the first of its certificates is overdue for renewal; null when it has not said.</summary>
+    public DateTimeOffset? CertificatesOverdue { get; init; }
+}
 
 [JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase, WriteIndented = true)]
 [JsonSerializable(typeof(CertificateReport))]

@@ -72,7 +72,8 @@ internal static class CertsCommand
 
             // One that is only trusted besides is on its way out.
             var bad = own.Entries.Where(e => e.State != CertificateHealth.Ok).Select(e => e.Name).Distinct().ToList();
-            var elsewhere = report.Machines.Where(m => m.Name != config.Name && (Ends(m.CertificatesEnd, false, now) || Ends(m.AuthoritiesEnd, true, now))).Select(m => m.Name).ToList();
+            var elsewhere = report.Machines.Where(m => m.Name != config.Name && (Ends(m.CertificatesEnd, false, now, m.CertificatesOverdue) || Ends(m.AuthoritiesEnd, true, now)))
+                .Select(m => m.Name).ToList();
             return bad.Count > 0 ? CommandFailure.Report($"{string.Join(", ", bad)} must be renewed: run 'trireme certs renew', or 'trireme certs rotate-ca' for a CA")
                 : elsewhere.Count > 0 ? CommandFailure.Report($"certificates expire soon on {string.Join(", ", elsewhere)}: run 'trireme certs check' there for details")
                 : ExitCode.Done;
@@ -111,7 +112,8 @@ internal static class CertsCommand
         });
     }
 
-    private static bool Ends(DateTimeOffset? end, bool authority, DateTimeOffset now) => end is { } at && CertificateEntry.Judge(at, authority, now) != CertificateHealth.Ok;
+    private static bool Ends(DateTimeOffset? end, bool authority, DateTimeOffset now, DateTimeOffset? overdue = null) =>
+        end is { } at && CertificateEntry.Judge(at, authority, now, overdue) != CertificateHealth.Ok;
 
     // With the certificate that every machine has but a witness. What is asked for is this machine's: without an API it is said all the same.
     private static async Task<IReadOnlyList<MachineCertificates>> MachinesAsync(MachineDirectory directory, MachineConfig config, CancellationToken cancellationToken)
@@ -130,7 +132,8 @@ internal static class CertsCommand
             return
             [
                 .. (await client.ListAsync<Node>(null, null, either.Token)).Items.OrderBy(n => n.Metadata.Name, StringComparer.Ordinal)
-                    .Select(n => (n.Metadata.Name, Facts: CertificateFacts.Of(n))).Select(n => new MachineCertificates(n.Name!, n.Facts.CertificatesEnd, n.Facts.AuthoritiesEnd)),
+                    .Select(n => (n.Metadata.Name, Facts: CertificateFacts.Of(n)))
+                    .Select(n => new MachineCertificates(n.Name!, n.Facts.CertificatesEnd, n.Facts.AuthoritiesEnd) { CertificatesOverdue = n.Facts.CertificatesOverdue }),
             ];
         }
         catch (Exception e) when (ExpectedFailure.Is(e) || (e is OperationCanceledException && !cancellationToken.IsCancellationRequested))
@@ -147,7 +150,7 @@ internal static class CertsCommand
         {
             table.AddRow(
                 Markup.Escape(entry.Name), Markup.Escape(entry.Purpose), Markup.Escape(entry.Issuer), entry.Ends is null ? "[red]cannot be read[/]" : MachineOptions.Format(entry.Ends),
-                entry.State == CertificateHealth.NotYetValid ? "[red]not yet valid[/]" : Left(entry.Ends, entry.Authority, now), entry.Renewal);
+                entry.State == CertificateHealth.NotYetValid ? "[red]not yet valid[/]" : Left(entry.Ends, entry.Authority, now, entry.State == CertificateHealth.Ok ? entry.Ends : null), entry.Renewal);
         }
 
         AnsiConsole.Write(table);
@@ -156,14 +159,14 @@ internal static class CertsCommand
             var machines = Tables.Create("MACHINE", "NEXT CERTIFICATE EXPIRY", "NEXT CA EXPIRY");
             foreach (var machine in report.Machines)
             {
-                machines.AddRow(Markup.Escape(machine.Name), Left(machine.CertificatesEnd, false, now), Left(machine.AuthoritiesEnd, true, now));
+                machines.AddRow(Markup.Escape(machine.Name), Left(machine.CertificatesEnd, false, now, machine.CertificatesOverdue), Left(machine.AuthoritiesEnd, true, now));
             }
 
             AnsiConsole.Write(machines);
         }
     }
 
-    private static string Left(DateTimeOffset? end, bool authority, DateTimeOffset now)
+    private static string Left(DateTimeOffset? end, bool authority, DateTimeOffset now, DateTimeOffset? overdue = null)
     {
         if (end is not { } at)
         {
@@ -171,7 +174,7 @@ internal static class CertsCommand
         }
 
         var days = (int)(at - now).TotalDays;
-        return CertificateEntry.Judge(at, authority, now) switch
+        return CertificateEntry.Judge(at, authority, now, overdue) switch
         {
             CertificateHealth.Expired => "[red]ended[/]",
             CertificateHealth.EndsSoon => $"[yellow]{days} days[/]",

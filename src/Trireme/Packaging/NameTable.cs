@@ -227,7 +227,7 @@ internal static class NameTable
     public static IReadOnlyList<string> Internal { get; } =
         """
             acme-digest acme-server apply-run authorities authorities-end backup-bytes backup-failed backup-series
-            backup-stored-bytes backup-target backup-warning capped-replicas certificates-end challenged-by
+            backup-stored-bytes backup-target backup-warning capped-replicas certificates-end certificates-overdue challenged-by
             chaos-pod cluster-id container.image-volumes container.resources contest cordoned-for disabled- drain
             drill-seconds fallback-for fencing fencing-sequence fencing-servers former-certificate
             gateway-annotations gateway-labels holder-version ingress-class last-drill last-sample machine

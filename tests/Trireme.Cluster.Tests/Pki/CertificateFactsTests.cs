@@ -10,6 +10,20 @@ namespace Trireme.Cluster.Tests.Pki;
 
 public sealed class CertificateFactsTests
 {
+    [Theory]
+    [InlineData(1, false)]
+    [InlineData(21, false)]
+    [InlineData(23, true)]
+    public void A_certificate_of_one_day_is_overdue_only_near_its_end(int hours, bool isOverdue)
+    {
+        var begins = DateTimeOffset.UnixEpoch;
+        var entry = new CertificateEntry("kubelet-client", "", "", begins, begins.AddDays(1), false, "", CertificateHealth.Ok);
+        var annotations = CertificateFacts.Of(new CertificateInventory([entry])).ToAnnotations();
+        var node = new Node { Metadata = new ObjectMeta { Name = "worker", Annotations = annotations.ToDictionary(s => s.Key, s => s.Value!) } };
+
+        Assert.Equal(isOverdue, CertificateFacts.Warnings([node], begins.AddHours(hours)).Any());
+    }
+
     [Fact]
     public void A_machine_says_when_its_certificates_end_and_status_names_those_that_nobody_renewed()
     {
