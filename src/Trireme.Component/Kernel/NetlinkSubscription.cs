@@ -108,9 +108,14 @@ internal sealed class NetlinkSubscription : IDisposable
     /// <summary>Has the kernel limit a dump by the attributes of its request.</summary>
     public bool TryEnableDumpFilters() => Libc.SetOption(_socket, SolNetlink, StrictCheck, 1, sizeof(int)) == 0;
 
-    /// <summary>Formats an attribute whose length is a multiple of four.</summary>
+    /// <summary>Formats an attribute, with its padding.</summary>
     public static byte[] Attribute(ushort type, ReadOnlySpan<byte> value) =>
-        [.. BitConverter.GetBytes((ushort)(4 + value.Length)), .. BitConverter.GetBytes(type), .. value];
+        [
+            .. BitConverter.GetBytes((ushort)(4 + value.Length)),
+            .. BitConverter.GetBytes(type),
+            .. value,
+            .. new byte[Align(value.Length) - value.Length],
+        ];
 
     /// <summary>The value of the first attribute of a type; empty if there is none.</summary>
     public static ReadOnlySpan<byte> FindAttribute(ReadOnlySpan<byte> attributes, ushort type)

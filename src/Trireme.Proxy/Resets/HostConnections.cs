@@ -1,7 +1,7 @@
-using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
 using Trireme.Api.Validation;
+using Trireme.Component.Kernel;
 using Trireme.Primitives;
 using Trireme.Proxy.PodNetwork;
 
@@ -24,7 +24,7 @@ internal interface IHostConnections
     /// <summary>Connects, and hangs up.</summary>
     Task<Knock> KnockAsync(IPEndPoint backend, CancellationToken cancellationToken);
 
-    /// <summary>Ends these, which are all that lead from their destinations to their backends. Null when it was done, else the first complaint.</summary>
+    /// <summary>Ends these. Null when it was done, else the first complaint.</summary>
     Task<string?> ResetAsync(IReadOnlyList<TcpFlow> flows, CancellationToken cancellationToken);
 }
 
@@ -93,19 +93,7 @@ internal sealed class HostConnections(TimeProvider time) : IHostConnections
             }
         }
 
-        foreach (var (destination, backend, isEstablished) in flows.Select(f => (f.Destination, f.Backend, f.IsEstablished)).Distinct())
-        {
-            // Its failure means that there is no such flow any more.
-            string[] arguments =
-            [
-                "-D", "-p", "tcp", "--state", isEstablished ? "ESTABLISHED" : "SYN_SENT", "--orig-dst", destination.Address.ToString(), "--orig-port-dst", Text(destination.Port),
-                "--reply-src", backend.Address.ToString(), "--reply-port-src", Text(backend.Port),
-            ];
-            _ = await HostTools.RunAsync("conntrack", arguments, null, cancellationToken);
-        }
-
-        return first;
-
-        static string Text(int port) => port.ToString(CultureInfo.InvariantCulture);
+        var error = ConntrackTable.DeleteTcp(flows.Select(f => (f.Client, f.Destination)));
+        return first ?? error;
     }
 }

@@ -68,6 +68,30 @@ public sealed class HostConnectionsTests : IDisposable
         Assert.All(others, s => Assert.False(s.Poll(0, SelectMode.SelectRead)));
     }
 
+    [Fact]
+    public async Task Only_the_given_flow_of_IPv6_is_forgotten()
+    {
+        _node.Ip("link set lo up");
+        _node.Inside("ip", "-batch -", "addr add fd00::1/128 dev lo nodad\naddr add fd00::2/128 dev lo nodad").Succeeded();
+        _node.Inside("nft", "-f -", "table ip6 test {\nchain output { type nat hook output priority -100; ip6 daddr fd00::2 dnat to fd00::1; }\n}").Succeeded();
+        var server = Open(_node, AddressFamily.InterNetworkV6);
+        server.Bind(IPEndPoint.Parse("[fd00::1]:443"));
+        server.Listen();
+        Connect(_node, "[fd00::2]:443", AddressFamily.InterNetworkV6);
+        Connect(_node, "[fd00::2]:443", AddressFamily.InterNetworkV6);
+        using var deadline = Eventually.Deadline();
+
+        await _node.RunWithinAsync(async () =>
+        {
+            var host = new HostConnections(new FakeTimeProvider());
+            var flows = await host.ReadAsync(deadline.Token);
+            var halfOpen = flows[0] with { IsEstablished = false };
+
+            Assert.Null(await host.ResetAsync([halfOpen, halfOpen], deadline.Token));
+            Assert.Equal([flows[1]], await host.ReadAsync(deadline.Token));
+        });
+    }
+
     public void Dispose()
     {
         _sockets.ForEach(s => s.Dispose());
