@@ -108,8 +108,11 @@ internal abstract class ReplicaController<T> : Controller
         };
         var known = StatusOf(owner);
 
+        // The new pods bring the next sync, so the dip in the count is not worth a write here and another to the Deployment.
+        var isReplacing = failure is null && pods.Count + claimed.Count(MayStillWrite) < spec.Replicas && owner.Metadata.DeletionTimestamp is null;
+
         // The message names a pod that was made up for this try: by it every try would be news, and the news would be a reason to try at once.
-        if (status with { FailureMessage = known.FailureMessage } != known)
+        if (status with { FailureMessage = known.FailureMessage } != known && !(isReplacing && HasSameAvailability(status, known)))
         {
             await WriteStatusAsync(owner, status, cancellationToken);
         }
@@ -123,6 +126,9 @@ internal abstract class ReplicaController<T> : Controller
         var next = pods.Select(p => p.UntilAvailable(spec.MinReadySeconds, now)).Where(t => t > TimeSpan.Zero).Min();
         return new ReconcileResult(next).Or(settled ? null : _expectations.UntilGivenUp(key));
     }
+
+    private static bool HasSameAvailability(ReplicaStatus status, ReplicaStatus known) =>
+        status with { Replicas = known.Replicas, FullyLabeledReplicas = known.FullyLabeledReplicas, TerminatingReplicas = known.TerminatingReplicas } == known;
 
     private static ReplicaStatus Measure(T owner, ReplicaSpec spec, List<Pod> pods, DateTimeOffset now, Exception? failure)
     {

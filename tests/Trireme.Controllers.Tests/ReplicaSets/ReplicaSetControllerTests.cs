@@ -67,6 +67,24 @@ public sealed class ReplicaSetControllerTests
     }
 
     [Fact]
+    public async Task Replacing_a_pod_that_was_not_ready_writes_no_dip_in_the_count()
+    {
+        await using var harness = new ControllerHarness();
+        harness.Add(c => new ReplicaSetController(c));
+        await harness.StartAsync();
+        harness.Api.Seed(Objects.ReplicaSet(1));
+        await harness.UntilAsync(() => harness.Api.Peek<ReplicaSet>(Objects.Ns, "web")?.Status?.Replicas == 1);
+        var version = Version();
+
+        harness.Api.Remove<Pod>(Objects.Ns, harness.Api.PeekAll<Pod>()[0].Metadata.Name!);
+        await harness.UntilAsync(() => harness.Api.PeekAll<Pod>().Count == 1);
+
+        await harness.StaysAsync(() => Version() == version, TimeSpan.FromSeconds(5));
+
+        string? Version() => harness.Api.Peek<ReplicaSet>(Objects.Ns, "web")!.Metadata.ResourceVersion;
+    }
+
+    [Fact]
     public async Task Orphans_that_match_are_adopted_and_pods_that_no_longer_match_are_released()
     {
         await using var harness = new ControllerHarness();
