@@ -242,7 +242,9 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
             // The API server compacts, so that it knows what history is left.
             "--auto-compaction-retention", "0",
             "--quota-backend-bytes", StoreRoom.HardLimit(config.EtcdQuotaBytes).ToString(System.Globalization.CultureInfo.InvariantCulture),
-            "--snapshot-count", "10000",
+
+            // etcd keeps this many writes in memory, and 5,000 more for a member that lags. Each can be a large object.
+            "--snapshot-count", "2500",
 
             // The log makes a write durable. The database file can take several at once, and the limit keeps a busy member's batches small.
             "--backend-batch-interval", "5s", "--backend-batch-limit", "500",

@@ -56,7 +56,7 @@ public sealed class EventRecorderTests : IAsyncDisposable
         Assert.Equal([1, 1], CountsOf("quiet"));
         Assert.Equal([5], CountsOf("looping"));
 
-        int[] CountsOf(string pod) => [.. _api.PeekAll<Event>().Where(e => e.InvolvedObject!.Name == pod).Select(e => e.Count ?? 0)];
+        int[] CountsOf(string pod) => [.. _api.PeekAll<Event>().Where(e => e.InvolvedObject!.Name == pod).Select(e => e.Count)];
     }
 
     [Fact]
