@@ -60,7 +60,7 @@ public sealed record ShutdownOrder(
     /// <summary>Some of the pods that the deadline killed within their grace period.</summary>
     public string[]? Killed { get; init; }
 
-    /// <summary>Whether all nodes have stopped their pods without claims, so that the others may follow.</summary>
+    /// <summary>Whether all nodes have stopped the pods that go first, so that servers with data may follow.</summary>
     public bool HaveClientsStopped { get; init; }
 
     /// <summary>How long a node has for its pods and volumes.</summary>

@@ -10,7 +10,7 @@ namespace Trireme.Cluster.Shutdowns;
 /// <param name="AllUpFor">How long every awaited machine has been up.</param>
 internal sealed record ShutdownFacts(string Boot, TimeSpan InStage, IReadOnlySet<string> Stopped, TimeSpan AllUpFor)
 {
-    /// <summary>What the nodes have reported that have stopped at least their pods without claims.</summary>
+    /// <summary>What the nodes have reported that have stopped at least the pods that go first.</summary>
     public IReadOnlyDictionary<string, PodStopReport> Reports { get; init; } = new Dictionary<string, PodStopReport>();
 }
 

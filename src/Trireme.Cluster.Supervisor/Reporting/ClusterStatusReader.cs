@@ -97,7 +97,7 @@ public sealed class ClusterStatusReader(IApiClient client, MachineDirectory? dir
         if (automation?.Paused?.Shutdown is { } shutdown)
         {
             warnings.Add(shutdown.Stage == ShutdownStage.Starting
-                ? "the cluster is starting after 'trireme shutdown': failover and alerts wait for all machines, or for 'trireme automation resume'"
+                ? "the cluster is starting after 'trireme shutdown': failover, backups and alerts wait for all machines, or for 'trireme automation resume'"
                 : $"the cluster was ordered to shut down at {shutdown.Since:u}: 'trireme automation resume' cancels that");
         }
         else if (automation?.Paused is { } pause)

@@ -101,14 +101,17 @@ internal sealed class DiskBudget(KubeletOptions options)
 
     /// <summary>Makes room for the trash. While images may yet free some, it stays unless evictions are near.</summary>
     /// <param name="directory">Where it is.</param>
-    /// <param name="isRecent">What was just deleted is the most likely to be wanted back, so only pods come first.</param>
+    /// <param name="isRecent">What was just deleted is the most likely to be wanted back, so it stays longer.</param>
     /// <param name="cancellationToken">Stops the deletions.</param>
     public async Task<bool> CanKeepTrashAsync(string directory, bool isRecent, CancellationToken cancellationToken)
     {
         var spare = await MakeRoomAsync(DiskUse.Trash, directory, 0, cancellationToken);
         var isEvictionFar = SpareBytes(DiskUse.Workloads, directory) > -spare;
+
+        // The last quarter of the margin is the time to erase it before the node has disk pressure.
+        var isEvictionImminent = SpareBytes(DiskUse.Workloads, directory) * 3 <= -spare;
         return spare > 0
-            || (isRecent && SpareBytes(DiskUse.Workloads, directory) > 0)
+            || (isRecent && !isEvictionImminent)
             || (isEvictionFar && (await MeasureAsync(DiskUse.UnusedImages, cancellationToken)).IsIncomplete);
     }
 

@@ -123,7 +123,7 @@ internal sealed class ImageGarbageCollector(ICri cri, double highThreshold, doub
     private static bool IsKept(Cri.V1.Image image) =>
         image.Pinned || image.RepoTags.Concat(image.RepoDigests).Any(n => n.StartsWith(ImportedPrefix, StringComparison.Ordinal));
 
-    /// <summary>What may be removed: pulled images before imported ones that a later version has replaced, and the longest unused first.</summary>
+    /// <summary>What may be removed: pulled images before imported ones that have not run since another tag arrived, and the longest unused first.</summary>
     private async Task<List<Cri.V1.Image>> UnusedAsync(CancellationToken cancellationToken)
     {
         var images = await cri.ListImagesAsync(cancellationToken);
@@ -171,7 +171,7 @@ internal sealed class ImageGarbageCollector(ICri cri, double highThreshold, doub
     {
         var arrivals = images.SelectMany(image => image.RepoTags.Select(RepositoryOf), (image, repository) => (repository, image.Id))
             .ToLookup(tag => tag.repository, tag => _usage[tag.Id].FirstSeen);
-        return [.. images.Where(image => image.RepoTags.All(tag => arrivals[RepositoryOf(tag)].Max() > _usage[image.Id].FirstSeen)).Select(image => image.Id)];
+        return [.. images.Where(image => image.RepoTags.All(tag => arrivals[RepositoryOf(tag)].Max() > _usage[image.Id].LastUsed)).Select(image => image.Id)];
 
         static string RepositoryOf(string tag) => ImageReference.TryParse(tag, out var name) ? $"{name.Registry}/{name.Repository}" : tag;
     }

@@ -6,6 +6,6 @@ namespace Trireme.Kubelet.Shutdown;
 /// <param name="Annotation">The annotation of the Node that gets the report.</param>
 public sealed record PodStopOrder(string Id, TimeSpan Time, string Annotation)
 {
-    /// <summary>Whether all nodes have stopped their pods without claims.</summary>
+    /// <summary>Whether all nodes have stopped the pods that go first.</summary>
     public bool HaveClientsStopped { get; init; }
 }

@@ -5,6 +5,7 @@ using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Volumes;
 using Trireme.Client;
 using Trireme.Component.Lifetime;
+using Trireme.Kubelet.Cri;
 using Trireme.Primitives;
 
 namespace Trireme.Kubelet.Shutdown;
@@ -12,12 +13,13 @@ namespace Trireme.Kubelet.Shutdown;
 /// <summary>Stops the node's pods for a shutdown of the cluster, and keeps them bound, so that they restart in place.</summary>
 /// <remarks>
 /// <see cref="NodeShutdown"/> would fail them, and their replacements would all go to the first node that starts.
-/// Pods with claims stop after the others on all nodes, or after a third of the time, so that clients can flush to them.
+/// Servers with data stop after their clients on all nodes, or after a third of the time, so that those can flush.
 /// DNS, network and storage drivers run until the machine powers off, because pods on any node may still need them.
 /// </remarks>
 internal sealed class PodSuspension(KubeletOptions options, IApiClient client, TimeProvider time, ILogger logger)
 {
     private const int CriticalPriority = 2_000_000_000;
+    private const int KilledExitCode = 137;
 
     private static readonly TimeSpan s_unmountTime = TimeSpan.FromSeconds(4);
     private static readonly TimeSpan s_minimumGrace = TimeSpan.FromSeconds(1);
@@ -45,7 +47,7 @@ internal sealed class PodSuspension(KubeletOptions options, IApiClient client, T
     /// <summary>The time in which the pod has to stop; null while it may run.</summary>
     public TimeSpan? GraceOf(Pod pod)
     {
-        if (_progress is not { } progress || IsInfrastructure(pod) || (HasClaims(pod) && !progress.StopsClaims))
+        if (_progress is not { } progress || IsInfrastructure(pod) || (StopsLast(pod) && !progress.StopsAll))
         {
             return null;
         }
@@ -58,8 +60,16 @@ internal sealed class PodSuspension(KubeletOptions options, IApiClient client, T
     /// <summary>Records that the pod has no containers and no mounted volumes.</summary>
     public void MarkStopped(Pod pod) => _progress?.Stopped.TryAdd(pod.Uid(), true);
 
-    /// <summary>Records that the deadline cut the pod's grace period short, and that it needed more.</summary>
-    public void MarkKilled(Pod pod) => _progress?.Killed.TryAdd($"{pod.Metadata.Namespace}/{pod.Metadata.Name}", true);
+    /// <summary>Records a pod that got less than its grace period, and needed more.</summary>
+    public void ObserveStop(Pod pod, TimeSpan grace, PodRuntimeStatus before, PodRuntimeStatus after)
+    {
+        var wasKilled = after.Containers.Any(stopped =>
+            stopped.Status.ExitCode == KilledExitCode && before.Containers.Any(running => running.Id == stopped.Id && running.IsRunning));
+        if (wasKilled && pod.Spec is not null && grace < pod.TerminationGracePeriod())
+        {
+            _progress?.Killed.TryAdd($"{pod.Metadata.Namespace}/{pod.Metadata.Name}", true);
+        }
+    }
 
     internal async Task StepAsync(CancellationToken cancellationToken)
     {
@@ -80,15 +90,15 @@ internal sealed class PodSuspension(KubeletOptions options, IApiClient client, T
         }
 
         var isWaitOver = order.HaveClientsStopped || time.GetElapsedTime(progress.Began) >= order.Time / 3;
-        if (isWaitOver && !progress.StopsClaims)
+        if (isWaitOver && !progress.StopsAll)
         {
-            progress.StopsClaims = true;
-            Notify(Pods().Where(HasClaims));
+            progress.StopsAll = true;
+            Notify(Pods().Where(StopsLast));
         }
 
         // A kubelet that has just started knows none of its pods.
         var running = Pods().Where(pod => !IsInfrastructure(pod) && !progress.Stopped.ContainsKey(pod.Uid())).ToList();
-        if (HasListedPods() && running.TrueForAll(HasClaims))
+        if (HasListedPods() && running.TrueForAll(StopsLast))
         {
             var report = new PodStopReport(order.Id, running.Count == 0, [.. progress.Killed.Keys.Order()]).ToString();
             if (report != progress.Reported && await TryReportAsync(order, report, cancellationToken))
@@ -99,6 +109,11 @@ internal sealed class PodSuspension(KubeletOptions options, IApiClient client, T
     }
 
     private static bool HasClaims(Pod pod) => VolumeClaims.NamesOf(pod).Any();
+
+    // A Job serves nobody, and would fail by itself if its dependencies went first.
+    private static bool StopsLast(Pod pod) =>
+        pod.RestartPolicyOrDefault() == RestartPolicy.Always
+        && (HasClaims(pod) || pod.Spec?.Volumes?.Exists(volume => volume.HostPath is not null) == true);
 
     // A CSI node plugin without a priority is known by the mounts that it shares with the node.
     private static bool IsInfrastructure(Pod pod)
@@ -151,7 +166,7 @@ internal sealed class PodSuspension(KubeletOptions options, IApiClient client, T
 
         public ConcurrentDictionary<string, bool> Killed { get; } = new();
 
-        public bool StopsClaims { get; set; }
+        public bool StopsAll { get; set; }
 
         public string? Reported { get; set; }
     }

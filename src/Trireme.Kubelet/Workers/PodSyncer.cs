@@ -43,8 +43,6 @@ internal sealed class PodSyncer(
     TimeProvider time,
     ILogger<PodSyncer> logger) : IPodSyncer
 {
-    private const int KilledExitCode = 137;
-
     /// <summary>Init containers are short: their end is looked for more often than the runtime is relisted, at first.</summary>
     private static readonly TimeSpan s_initPeriod = TimeSpan.FromMilliseconds(400);
 
@@ -269,11 +267,7 @@ internal sealed class PodSyncer(
             await runtime.KillPodAsync(pod, current, grace, cancellationToken);
             var stopped = await ReadAsync(pod, cancellationToken);
             SetStatus(pod, stopped, null, couldHaveRunning: true);
-            var wasKilled = stopped.Containers.Any(after => after.Status.ExitCode == KilledExitCode && current.Containers.Any(before => before.Id == after.Id && before.IsRunning));
-            if (wasKilled && grace < pod.TerminationGracePeriod())
-            {
-                Suspension!.MarkKilled(pod);
-            }
+            Suspension!.ObserveStop(pod, grace, current, stopped);
         }
 
         try
@@ -314,7 +308,9 @@ internal sealed class PodSyncer(
                 _terminating.FollowAsync(pod.Uid(), stopping, () => RefreshTerminatingAsync(pod, failure, cancellationToken)),
                 volumes.RenewTokensUntilAsync(pod, stopping))
             : stopping);
+        var before = current;
         current = await PodRuntimeStatus.ReadAsync(cri, pod.Uid(), cancellationToken);
+        Suspension?.ObserveStop(pod, grace, before, current);
         if (current.HasRunningContainers)
         {
             throw new InvalidOperationException(

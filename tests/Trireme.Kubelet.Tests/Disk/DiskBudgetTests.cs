@@ -88,9 +88,9 @@ public sealed class DiskBudgetTests : IDisposable
     }
 
     [Theory]
-    [InlineData(101, true)]
-    [InlineData(100, false)]
-    public async Task A_volume_that_was_just_deleted_gives_way_only_to_pods(long free, bool stays)
+    [InlineData(113, true)]
+    [InlineData(112, false)]
+    public async Task A_volume_that_was_just_deleted_stays_until_evictions_are_imminent(long free, bool stays)
     {
         _free = () => free;
 

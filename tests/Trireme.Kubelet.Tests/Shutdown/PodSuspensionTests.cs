@@ -165,6 +165,22 @@ public sealed class PodSuspensionTests : IAsyncDisposable
         Assert.Equal(isReported ? $"order-1 {_pod.Metadata.Namespace}/{_pod.Metadata.Name}" : "order-1", Report);
     }
 
+    [Fact]
+    public async Task A_job_goes_first_despite_its_volume_and_is_reported_if_the_deadline_kills_it()
+    {
+        (_pod.Spec!.RestartPolicy, _pod.Spec.TerminationGracePeriodSeconds) = (RestartPolicy.Never, 3600);
+        await _rig.SyncAsync(_pod);
+        _pod.Spec.Volumes = [new() { Name = "v", HostPath = new() { Path = "/data" } }];
+        await OrderAsync();
+        Assert.NotNull(_suspension.GraceOf(_pod));
+
+        await _rig.TerminateAsync(_pod, grace: 0, NodeShutdown.Termination);
+        _pods.Clear();
+        await StepAsync();
+
+        Assert.Equal($"order-1 {_pod.Metadata.Namespace}/{_pod.Metadata.Name}", Report);
+    }
+
     private Task OrderAsync(bool haveClientsStopped = false)
     {
         _order = new("order-1", TimeSpan.FromSeconds(100), "stopped") { HaveClientsStopped = haveClientsStopped };

@@ -56,6 +56,28 @@ public sealed class ImageVolumeTests : IAsyncDisposable
         Assert.Equal(["example.org/app:1", "example.org/data:1"], left.SelectMany(i => i.RepoTags).Order(StringComparer.Ordinal));
     }
 
+    [Fact]
+    public async Task An_evicted_pod_keeps_its_imported_image_although_a_later_tag_is_there()
+    {
+        var (pod, token) = (Pods.Make("main"), TestContext.Current.CancellationToken);
+        var collector = new ImageGarbageCollector(_rig.Cri, 0, 0, _rig.Time, NullLogger<ImageGarbageCollector>.Instance);
+        await _rig.SyncAsync(pod);
+        await CollectAsync();
+        _rig.Cri.AddImage("example.org/app:2");
+        await CollectAsync();
+
+        await _rig.Cri.RemoveContainerAsync((await _rig.Cri.ListContainersAsync(null, token))[0].Id, token);
+        await CollectAsync();
+
+        Assert.Contains("example.org/app:1", (await _rig.Cri.ListImagesAsync(token)).SelectMany(i => i.RepoTags));
+
+        Task CollectAsync()
+        {
+            _rig.Time.Advance(TimeSpan.FromMinutes(3));
+            return collector.RemoveUnusedAsync(() => Task.FromResult(false), token);
+        }
+    }
+
     private static Pod Make(params string[] containers)
     {
         var pod = Pods.Make(containers);
