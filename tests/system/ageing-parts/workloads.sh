@@ -63,14 +63,19 @@ token_is_valid() {
       \"spec\": {\"token\": \"$token\"}}"
 }
 
+heartbeat_of() { k -n kube-node-lease get lease "$1" -o 'jsonpath={.spec.renewTime}'; }
+
 # Prints the milliseconds from a power cut until a Deployment of one replica serves again.
 time_failover() {
-  local began wait_interval=0.1
+  local began heartbeat wait_interval=0.1
   {
     site lone 1 'emptyDir: {medium: Memory}' "$(prefer worker-2)" | k apply -f - && await get lone &&
       outputs worker-2 k -n lone get pods -o 'jsonpath={.items[*].spec.nodeName}' || return
     # A node that has just started gets more time before it counts as failed.
     sleep 30
+    # The failover counts from the last heartbeat, so each cut comes just after one.
+    heartbeat=$(heartbeat_of worker-2) || return
+    await lacks "$heartbeat" heartbeat_of worker-2
     began=${EPOCHREALTIME/./}
     lab poweroff worker-2 && await get lone || return
   } > /dev/null
@@ -96,6 +101,11 @@ create_previews() {
 previews_serve() {
   local name
   for name in "preview-$1-"{1..25}; do outputs "$name" get "$name" || return; done
+}
+
+restorable_previews() {
+  local name
+  for name in "preview-$1-"{1..25}; do ! trireme undelete namespace "$name" --dry-run &> /dev/null || echo "$name"; done
 }
 
 delete_previews() {
