@@ -64,7 +64,9 @@ internal sealed class PodSuspension(KubeletOptions options, IApiClient client, T
     public void ObserveStop(Pod pod, TimeSpan grace, PodRuntimeStatus before, PodRuntimeStatus after)
     {
         var wasKilled = after.Containers.Any(stopped =>
-            stopped.Status.ExitCode == KilledExitCode && before.Containers.Any(running => running.Id == stopped.Id && running.IsRunning));
+            stopped.Status.ExitCode == KilledExitCode
+            && before.Containers.Any(running => running.Id == stopped.Id && running.IsRunning)
+        );
         if (wasKilled && pod.Spec is not null && grace < pod.TerminationGracePeriod())
         {
             _progress?.Killed.TryAdd($"{pod.Metadata.Namespace}/{pod.Metadata.Name}", true);

@@ -170,7 +170,14 @@ public sealed class PodSuspensionTests : IAsyncDisposable
     {
         (_pod.Spec!.RestartPolicy, _pod.Spec.TerminationGracePeriodSeconds) = (RestartPolicy.Never, 3600);
         await _rig.SyncAsync(_pod);
-        _pod.Spec.Volumes = [new() { Name = "v", HostPath = new() { Path = "/data" } }];
+        _pod.Spec.Volumes =
+        [
+            new()
+            {
+                Name = "v",
+                HostPath = new() { Path = "/data" },
+            },
+        ];
         await OrderAsync();
         Assert.NotNull(_suspension.GraceOf(_pod));
 
