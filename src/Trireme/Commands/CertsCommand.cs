@@ -150,7 +150,8 @@ internal static class CertsCommand
         {
             table.AddRow(
                 Markup.Escape(entry.Name), Markup.Escape(entry.Purpose), Markup.Escape(entry.Issuer), entry.Ends is null ? "[red]cannot be read[/]" : MachineOptions.Format(entry.Ends),
-                entry.State == CertificateHealth.NotYetValid ? "[red]not yet valid[/]" : Left(entry.Ends, entry.Authority, now, entry.State == CertificateHealth.Ok ? entry.Ends : null), entry.Renewal);
+                entry.State == CertificateHealth.NotYetValid ? "[red]not yet valid[/]" : Left(entry.Ends, entry.Authority, now, entry.State == CertificateHealth.Ok ? entry.Ends : null),
+                entry.Renewal);
         }
 
         AnsiConsole.Write(table);
