@@ -9,7 +9,7 @@ namespace Trireme.Kubelet.Cgroups;
 /// <summary>Does on cgroup v1 what <c>memory.oom.group</c> does on v2: an OOM kill ends the whole container.</summary>
 internal sealed class OomGroupKiller(CgroupManager cgroups, TimeProvider time)
 {
-    private const int KilledExitCode = 137;
+    public const int KilledExitCode = 137;
 
     private readonly long _startedAt = CriTime.ToNanoseconds(time.GetUtcNow());
 

@@ -5,6 +5,7 @@ using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Volumes;
 using Trireme.Client;
 using Trireme.Component.Lifetime;
+using Trireme.Kubelet.Cgroups;
 using Trireme.Kubelet.Cri;
 using Trireme.Primitives;
 
@@ -19,7 +20,6 @@ namespace Trireme.Kubelet.Shutdown;
 internal sealed class PodSuspension(KubeletOptions options, IApiClient client, TimeProvider time, ILogger logger)
 {
     private const int CriticalPriority = 2_000_000_000;
-    private const int KilledExitCode = 137;
 
     private static readonly TimeSpan s_unmountTime = TimeSpan.FromSeconds(4);
     private static readonly TimeSpan s_minimumGrace = TimeSpan.FromSeconds(1);
@@ -64,7 +64,7 @@ internal sealed class PodSuspension(KubeletOptions options, IApiClient client, T
     public void ObserveStop(Pod pod, TimeSpan grace, PodRuntimeStatus before, PodRuntimeStatus after)
     {
         var wasKilled = after.Containers.Any(stopped =>
-            stopped.Status.ExitCode == KilledExitCode
+            stopped.Status.ExitCode == OomGroupKiller.KilledExitCode
             && before.Containers.Any(running => running.Id == stopped.Id && running.IsRunning)
         );
         if (wasKilled && pod.Spec is not null && grace < pod.TerminationGracePeriod())
