@@ -28,7 +28,7 @@ public static class SharedFileSystem
         return false;
     }
 
-    // The number of copies comes from the cluster's defaults.
+    // The number of copies comes from the cluster's defaults. With two sides, the storage leader then corrects it.
     private static async Task CreatePoolAsync(
         CephClient ceph,
         string name,

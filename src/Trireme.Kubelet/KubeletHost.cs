@@ -342,6 +342,7 @@ public static class KubeletHost
             IsStarved = starvation.IsStarved,
         };
         var verdicts = new VerdictFile(VerdictFile.DefaultPath, time);
+        var side = new SideFile(SideFile.DefaultPath, time);
         var isolation = new IsolationView
         {
             VolumeUsers = csi.Volumes.Lost.Users,
@@ -352,6 +353,7 @@ public static class KubeletHost
             Silence = () => lease.Silence,
             UnreachableHosts = () => verdicts.Current.UnreachableHosts,
             CephMonitors = options.CephMonitors,
+            Standing = () => side.Current,
             CannotStopPods = () => nodeStatus.Node is { } own && IsolationView.IsBroken(own),
         };
         var isolated = new IsolatedPods(options.NodeName, isolation, cgroups, secrets, client, events, time, loggers.CreateLogger<IsolatedPods>())

@@ -21,8 +21,8 @@ public sealed class LabStorage(LabHost lab, TimeProvider time)
         {
             { Simulated: true } => "--storage cannot be used with --simulate-nodes: simulated nodes have no disks",
             { Size.DiskBytes: < MinimumDiskBytes } => "--storage needs a --disk of at least 8Gi",
-            _ when spec.Nodes.Count() < MinimumNodes =>
-                $"--storage needs {MinimumNodes} nodes, one for each copy: raise --servers or --workers",
+            _ when spec.Machines.Count < MinimumNodes =>
+                $"--storage needs {MinimumNodes} nodes, or two servers and a witness: raise --servers or --workers",
             _ => null,
         };
 

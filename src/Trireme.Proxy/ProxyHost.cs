@@ -9,6 +9,7 @@ using Trireme.Component.Health;
 using Trireme.Component.Kernel;
 using Trireme.Component.Lifetime;
 using Trireme.Component.Metrics;
+using Trireme.Component.Reachability;
 using Trireme.Primitives;
 using Trireme.Proxy.Balancers;
 using Trireme.Proxy.Detection;
@@ -87,9 +88,14 @@ public static class ProxyHost
         }
 
         var resets = new ConnectionResetter(options, slices, nodes, () => proxier.Rules, connections, resetPolicy, time, loggers.CreateLogger<ConnectionResetter>());
-        var checks = new BalancerChecks(options, informers, slices, () => proxier.IsServing && network.Forwards, events, time, loggers.CreateLogger<BalancerChecks>());
+
+        // A side that the witness has cut off still reaches the clients, and must leave them to the other.
+        var side = new SideFile(SideFile.DefaultPath, time);
+        bool IsExcluded() => side.Current == SideStanding.Excluded;
+        var checks = new BalancerChecks(options, informers, slices, () => proxier.IsServing && network.Forwards && !IsExcluded(), events, time, loggers.CreateLogger<BalancerChecks>());
         using var local = new HttpClient(new SocketsHttpHandler { UseProxy = false }) { Timeout = TimeSpan.FromMilliseconds(600) };
-        var speaker = new Speaker(options, informers, host, () => proxier.HasRules, stop => Speaker.AskIngressAsync(local, stop), events, time, loggers.CreateLogger<Speaker>())
+        bool? MayAnnounce() => IsExcluded() ? false : proxier.HasRules;
+        var speaker = new Speaker(options, informers, host, MayAnnounce, stop => Speaker.AskIngressAsync(local, stop), events, time, loggers.CreateLogger<Speaker>())
         {
             Kernel = kernel,
             IsIsolated = () => detection.IsIsolated() || network.IsAtFault,

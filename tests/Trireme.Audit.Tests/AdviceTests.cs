@@ -41,6 +41,15 @@ public sealed class AdviceTests
         Assert.Equal(0.11, six.Replicated!.Hours, 0.02);
     }
 
+    [Fact]
+    public void Two_nodes_and_a_witness_can_have_a_replicated_volume()
+    {
+        var situation = new Situation(2, 3, TimeSpan.FromHours(0.1), TimeSpan.FromHours(0.1), 100);
+        var shape = new Shape(2, HasWitness: true, 3);
+
+        Assert.Equal(0.11, new AvailabilityModel(shape, situation).OnReplicatedVolume()!.Hours, 0.02);
+    }
+
     // One server has 0.105 long outages a year.
     [Theory]
     [InlineData(0.1, 100, 2, true)]

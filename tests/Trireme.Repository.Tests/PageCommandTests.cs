@@ -41,7 +41,7 @@ public partial class PageCommandTests
     private static string NotFollowed(string page) =>
         page == "README.md" ? Tour().Replace(Read(page), "")
         : page.StartsWith("docs/tutorials/", StringComparison.Ordinal)
-            && (s_tests.Contains($"Tutorial.Read(\"{Path.GetFileName(page)}\")", StringComparison.Ordinal) || Read("tests/system/gitops-test").Contains(page, StringComparison.Ordinal)) ? Fence().Replace(Read(page), "")
+            && (s_tests.Contains($"Tutorial.Read(\"{Path.GetFileName(page)}\")", StringComparison.Ordinal) || (Read("tests/system/gitops-test") + Read("tests/system/two-sides-test")).Contains(page, StringComparison.Ordinal)) ? Fence().Replace(Read(page), "")
         : Read(page);
 
     private static string Read(string page) => File.ReadAllText(Path.Combine(Checkout.Root, page));

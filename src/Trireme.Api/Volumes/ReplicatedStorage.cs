@@ -14,6 +14,12 @@ public static class ReplicatedStorage
     /// <summary>The ConfigMap in kube-system with Ceph's last reported health.</summary>
     public const string StatusConfigMap = "trireme-storage-status";
 
+    /// <summary>The ConfigMap in kube-system with the reports of witnesses, which have no Nodes.</summary>
+    public const string WitnessesConfigMap = "trireme-storage-witnesses";
+
+    /// <summary>On a Node: its side, if the data is on two. With a witness, either side continues alone.</summary>
+    public const string SideAnnotation = "trireme.dev/side";
+
     /// <summary>With a node's name, the Secret in kube-system that holds its Ceph keys and instructions.</summary>
     public const string NodeSecretPrefix = "trireme-storage-node-";
 

@@ -70,6 +70,9 @@ public sealed record StorageReport(DateTimeOffset Time)
     /// <summary>The entry of <see cref="Problems"/> for data that a scrub found damaged.</summary>
     public const string DamageProblem = "some data is damaged";
 
+    /// <summary>The entry of <see cref="Problems"/> for data whose reachable copies may be outdated.</summary>
+    public const string StaleProblem = "some data waits for disks that are down, because they may have newer writes";
+
     /// <summary>An older report says nothing about the present.</summary>
     public static readonly TimeSpan MaxAge = TimeSpan.FromSeconds(60);
 
@@ -101,7 +104,7 @@ public sealed record StorageReport(DateTimeOffset Time)
         this switch
         {
             { Error: { } error } => $"unknown: {error}",
-            { CopySets.Count: 0 } => "unavailable: it needs disks on three nodes",
+            { CopySets.Count: 0 } => "unavailable: it needs disks on three nodes, or on each of two sides",
             { Usage.Full: true } => "full: writes are blocked",
             _ => $"{State.ToString().ToLowerInvariant()}: {Copies} of {CopySets.Max(set => set.Wanted)} copies "
                 + $"(can lose {Math.Max(CopiesCanLose ?? 0, 0)}), "

@@ -18,7 +18,7 @@ public sealed record Choice(Shape Shape, Downtime ControlPlane, Downtime Workloa
     internal double LongOutages => ControlPlane.LongOutages + Workloads.LongOutages;
 }
 
-/// <summary>Downtime by StorageClass. <c>Replicated</c> is null with fewer than three nodes.</summary>
+/// <summary>Downtime by StorageClass. <c>Replicated</c> is null with fewer than three nodes and no witness.</summary>
 public sealed record VolumeDowntime(Downtime Local, Downtime? Replicated);
 
 /// <summary>An <see cref="Assumption"/> as it was used, and where its value is from.</summary>
@@ -51,7 +51,7 @@ public sealed record Advice(Shape Recommended, IReadOnlyList<string> Verdict, IR
         if (volumes.Replicated is { } replicated)
         {
             verdict.Add($"A single replica with a volume is down {volumes.Local.Hours:0.0#} h a year on 'local' storage, and {replicated.Hours:0.0#} h on 'replicated', "
-                + "which can lose one of its three copies.");
+                + "which can lose one of its copies.");
         }
 
         return new Advice(

@@ -74,12 +74,14 @@ internal sealed class AvailabilityModel
     /// <summary>One replica whose data is on its node's disk.</summary>
     public Downtime OnLocalVolume() => Weigh(down => (down & _nodes[^1]) == 0, _nodes[^1], 0, _situation.WorkloadOutage);
 
-    /// <summary>One replica whose data has copies on three nodes; null with fewer nodes.</summary>
+    /// <summary>One replica whose data has copies on three nodes, or on two beside a witness; otherwise null.</summary>
     public Downtime? OnReplicatedVolume()
     {
         if (_nodes.Length < 3)
         {
-            return null;
+            // Ceph's monitors are where etcd's voters are, so a quorum always includes a node with a copy.
+            var hasWitness = _nodes.Length == 2 && BitOperations.PopCount(_voters) == 3;
+            return hasWitness ? Weigh(HasQuorum, _nodes[^1], StorageModel.FailoverTime.TotalSeconds, _situation.WorkloadOutage, canMove: true) : null;
         }
 
         // Volumes need two copies. Only moving the pod needs the control plane.

@@ -91,6 +91,9 @@ internal sealed record MachineFacts(string Address, ProgramId Binary, MemberFact
     /// <summary>What it lacks for running Ceph.</summary>
     public IReadOnlyList<string>? MissingCephPackages { get; init; }
 
+    /// <summary>What it lacks for a witness's part in storage; null if its release has none.</summary>
+    public IReadOnlyList<string>? MissingWitnessPackages { get; init; }
+
     /// <summary>What it lacks for mounting replicated volumes, beside Ceph's client.</summary>
     public IReadOnlyList<string>? MissingMountPackages { get; init; }
 }

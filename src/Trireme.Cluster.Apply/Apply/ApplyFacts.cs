@@ -56,6 +56,15 @@ internal sealed record HostFacts(HostSpec Spec, MachineFacts Machine)
     /// <summary>What it must install for its part in replicated storage.</summary>
     public IReadOnlyList<string> StoragePackages(ClusterFile file)
     {
+        if (Spec.Role == MachineRole.Witness)
+        {
+            // A witness that is already a member may belong to a cluster with three copies, which needs nothing there.
+            var mayKeepThree =
+                Member is not null && file.DiskHosts().Count >= 3 && !file.StorageLayout(hasWitness: false).HasSides;
+            var hasMonitor = file.HasStorage && file.StorageLayout(hasWitness: true).HasSides && !mayKeepThree;
+            return hasMonitor ? Machine.MissingWitnessPackages ?? [] : [];
+        }
+
         var hasDisks = file.DiskCountOf(Spec) > 0;
         var isNewWorker = Member is null && Spec.Role == MachineRole.Worker;
         var ceph = (Machine.MissingCephPackages ?? [])
@@ -65,6 +74,12 @@ internal sealed record HostFacts(HostSpec Spec, MachineFacts Machine)
             .ToList();
         return file.HasStorage && ceph.Count > 0 ? [.. ceph, .. Machine.MissingMountPackages ?? []] : [];
     }
+
+    /// <summary>Whether it is a witness that has, or will get, the packages for a Ceph monitor.</summary>
+    public bool CanWitnessStorage(ClusterFile file) =>
+        Stays
+        && Spec.Role == MachineRole.Witness
+        && Machine.MissingWitnessPackages?.Except(StoragePackages(file)).Any() == false;
 
     /// <summary>Whether it uses another value of a cluster setting or file; false if its release cannot tell.</summary>
     public bool Lacks(string key, string value)

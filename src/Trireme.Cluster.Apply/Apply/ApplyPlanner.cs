@@ -1,6 +1,5 @@
 using Trireme.Cluster.Reporting;
 using Trireme.Cluster.Sections;
-using Trireme.Cluster.StorageSetup;
 
 namespace Trireme.Cluster.Apply;
 
@@ -360,12 +359,20 @@ internal sealed class ApplyPlanner
             _facts.File.Hosts.All(host => host.Name != machine.Name)
         );
         var nodes = _facts.File.PresentHosts.Count(host => host.Role != MachineRole.Witness) + (omitted ?? 0);
-        if (
-            nodes < StoragePreflight.MinimumNodes
-            && changes.Exists(change => change.Field == StorageSection.Enabled && change.To.Length > 0)
-        )
+        if (!changes.Exists(change => change.Field == StorageSection.Enabled && change.To.Length > 0))
         {
-            Refuse(null, "replicated storage needs three nodes, and a witness does not count");
+            return;
+        }
+
+        var hasWitness = _facts.Hosts.Any(host => host.CanWitnessStorage(_facts.File));
+        var layout = _facts.File.StorageLayout(hasWitness);
+        if (nodes < layout.Domains || (layout.HasSides && !hasWitness && omitted is (null or 0)))
+        {
+            Refuse(null, "replicated storage needs three nodes, or two servers and a witness");
+        }
+        else if (layout.HasSides)
+        {
+            _steps.Add(new(ApplyAction.Update, null, $"give volumes {layout.Describe(_facts.File.DiskHosts())}"));
         }
     }
 

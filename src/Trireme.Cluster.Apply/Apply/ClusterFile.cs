@@ -75,6 +75,28 @@ public sealed record ClusterFile(string Name, string Release, IReadOnlyList<Host
 
     public int DiskCountOf(HostSpec host) => Sections.Keys.Count(key => FileKey.HostOf(key) == host.Name);
 
+    /// <summary>The nodes that get disks, or all of them if none does.</summary>
+    internal List<Members.DiskHost> DiskHosts()
+    {
+        List<Members.DiskHost> nodes =
+        [
+            .. from host in PresentHosts
+            where host.Role != MachineRole.Witness
+            let zone = host.Settings.GetValueOrDefault("zone")
+            select new Members.DiskHost(host.Name, string.IsNullOrEmpty(zone) ? null : zone, DiskCountOf(host))
+            {
+                IsServer = host.Role == MachineRole.Server,
+            },
+        ];
+        return nodes.Exists(node => node.Disks > 0) ? nodes.FindAll(node => node.Disks > 0) : nodes;
+    }
+
+    /// <summary>The layout that a new Ceph cluster gets on these hosts.</summary>
+    internal Members.StorageLayout StorageLayout(bool hasWitness) =>
+        StorageSection.CopiesIn(Sections) is { } copies
+            ? Members.StorageLayout.Of(copies)
+            : Members.StorageLayout.Choose(DiskHosts(), hasWitness);
+
     /// <summary>Every value by its <see cref="FileKey"/>, except those of hosts that leave.</summary>
     internal Dictionary<string, string> Values()
     {

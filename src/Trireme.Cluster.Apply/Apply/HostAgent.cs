@@ -47,6 +47,7 @@ public sealed class HostAgent(
                     KnowsSections = true,
                     RestoresSites = true,
                     MissingCephPackages = CephPrograms.MissingPackages(),
+                    MissingWitnessPackages = CephPrograms.MissingWitnessPackages(),
                     MissingMountPackages = CephPrograms.MissingMountPackages(hasNewKeys: false),
                 },
             },

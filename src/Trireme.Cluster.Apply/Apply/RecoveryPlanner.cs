@@ -71,13 +71,13 @@ internal static class RecoveryPlanner
             yield return $"{facts.Options.Kubeconfig} has another cluster named \"{facts.File.Name}\": use another name or --kubeconfig";
         }
 
+        var layout = facts.File.StorageLayout(facts.Hosts.Any(host => host.CanWitnessStorage(facts.File)));
         if (
             backup.Volumes.FirstOrDefault(volume => volume.IsReplicated) is { } replicated
-            && facts.File.PresentHosts.Count(host => facts.File.DiskCountOf(host) > 0)
-                < StorageSetup.StoragePreflight.MinimumNodes
+            && !layout.CanPlaceOn(facts.File.DiskHosts().FindAll(host => host.Disks > 0))
         )
         {
-            yield return $"claim {replicated.Claim} needs replicated storage: enable it, and give three hosts disks";
+            yield return $"claim {replicated.Claim} needs replicated storage: enable it, and give it {layout.Requirement}";
         }
 
         foreach (

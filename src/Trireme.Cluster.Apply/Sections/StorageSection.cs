@@ -1,3 +1,5 @@
+using System.Globalization;
+using Trireme.Api.Documents;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Cluster.Health;
 using Trireme.Cluster.Members;
@@ -6,7 +8,8 @@ using Trireme.Cluster.StorageSetup;
 namespace Trireme.Cluster.Sections;
 
 /// <summary>What <c>trireme storage enable</c> and <c>add</c> change. It removes only lost disks, and overwrites none.</summary>
-internal sealed class StorageSection() : ClusterSection("storage", "Replicated storage", Enabled, AllowLowMemory, Disks)
+internal sealed class StorageSection()
+    : ClusterSection("storage", "Replicated storage", Enabled, Copies, AllowLowMemory, Disks)
 {
     // All requests go through one ConfigMap.
     private const int Parallelism = 4;
@@ -18,6 +21,24 @@ internal sealed class StorageSection() : ClusterSection("storage", "Replicated s
         {
             Default = "false",
             KeptBecause = "it holds data",
+            InLab = SectionField.Unchanged,
+        };
+
+    public static SectionField Copies { get; } =
+        new(
+            "storage.copies",
+            "3 on three nodes, or 2 or 4 on two sides with a witness. By default, the hosts decide when storage is enabled",
+            FieldSyntax.Scalar(
+                """{"type":"integer","minimum":2,"maximum":4}""",
+                node =>
+                    node.AsString() is ("2" or "3" or "4") and var text
+                        ? text
+                        : throw new FormatException("must be 2, 3 or 4"),
+                value => (ApiNode)long.Parse(value, CultureInfo.InvariantCulture)
+            )
+        )
+        {
+            IsOption = true,
             InLab = SectionField.Unchanged,
         };
 
@@ -53,6 +74,11 @@ internal sealed class StorageSection() : ClusterSection("storage", "Replicated s
 
         var requests = await StorageRecords.ReadAsync(context.Client, stop) ?? StorageSettings.Empty;
         values[Enabled.Path] = "true";
+        if (StorageLayout.Of(requests.Copies) is { HasSides: true } layout)
+        {
+            values[Copies.Path] = $"{layout.Copies}";
+        }
+
         foreach (var node in (await context.Client.ListAsync<Node>(null, null, stop)).Items)
         {
             var (name, report) = (node.Metadata.Name!, StorageRecords.ReportOf(node));
@@ -105,7 +131,9 @@ internal sealed class StorageSection() : ClusterSection("storage", "Replicated s
         var wait = new ReadinessWait(context.Time, context.Say, s_reportTimeout);
         if (HostCount((await wait.ReadAsync(token => ReadAsync(context, token), stop)).Keys) == 0)
         {
-            await admin.EnableAsync(null, force, stop);
+            var disks = DisksIn(values).CountBy(key => FileKey.HostOf(key)!).ToDictionary();
+            var wish = new LayoutWish(CopiesIn(values)) { Disks = disks.Count > 0 ? disks : null };
+            await admin.EnableAsync(null, force, wish, stop);
         }
 
         // Until its agent has reported, a node seems to have no disks, and would get each file twice.
@@ -152,12 +180,25 @@ internal sealed class StorageSection() : ClusterSection("storage", "Replicated s
             }
         }
 
-        const int Needed = StoragePreflight.MinimumNodes;
-        if (HostCount(live.Keys) < Needed && HostCount(live.Keys.Concat(missing)) >= Needed)
+        var layout = await admin.LayoutAsync(stop);
+        var nodes = (await context.Client.ListAsync<Node>(null, null, stop)).Items;
+        if (!CanPlaceOn(live.Keys) && CanPlaceOn(live.Keys.Concat(missing)))
         {
             await admin.WaitUntilHealthyAsync(stop);
         }
+
+        bool CanPlaceOn(IEnumerable<string> keys)
+        {
+            var disks = keys.Select(FileKey.HostOf).OfType<string>().CountBy(host => host).ToDictionary();
+            return layout.CanPlaceOn(LayoutAdmin.HostsOf(nodes, new() { Disks = disks }));
+        }
     }
+
+    /// <summary>The copies that these values name, if any.</summary>
+    internal static int? CopiesIn(IReadOnlyDictionary<string, string> values) =>
+        int.TryParse(values.GetValueOrDefault(Copies.Path), CultureInfo.InvariantCulture, out var copies)
+            ? copies
+            : null;
 
     internal override IEnumerable<(string? Host, string Message)> Refusals(
         IReadOnlyDictionary<string, string> wanted,
@@ -169,6 +210,15 @@ internal sealed class StorageSection() : ClusterSection("storage", "Replicated s
         if (isOn && wish is ("false" or ""))
         {
             yield return (null, "replicated storage holds data and cannot be disabled: set storage.enabled to true");
+        }
+
+        var current = StorageLayout.Of(CopiesIn(live)).Copies;
+        if (isOn && CopiesIn(wanted) is { } copies && copies != current)
+        {
+            yield return (
+                null,
+                $"storage has {current} copies, and a file moves no data: run 'trireme storage enable --copies {copies}' first"
+            );
         }
 
         var added = DisksIn(wanted).Except(live.Keys).ToList();

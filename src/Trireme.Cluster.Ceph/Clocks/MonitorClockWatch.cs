@@ -60,7 +60,7 @@ internal sealed class MonitorClockWatch(CephDirectory directory, string name, Ti
         }
     }
 
-    private static async Task<bool> IsInQuorumAsync(CephDirectory directory, CancellationToken cancellationToken)
+    public static async Task<bool> IsInQuorumAsync(CephDirectory directory, CancellationToken cancellationToken)
     {
         try
         {

@@ -25,6 +25,9 @@ public sealed record CephDirectory(MachineDirectory Machine)
     /// <summary>This machine's disks, and every disk request that it has seen.</summary>
     public string Disks => Path.Combine(Root, "disks.json");
 
+    /// <summary>The machines of each side. Exists only while the data is on two sides.</summary>
+    public string Sides => Path.Combine(Root, "sides.json");
+
     /// <summary>Says why the supervisor keeps this machine's monitor stopped, while it does.</summary>
     public string MonitorHold => Path.Combine(Root, "monitor-hold");
 

@@ -21,6 +21,13 @@ internal sealed class CephPrograms
         return [.. HasClient ? missing : missing.Prepend(ClientPackage)];
     }
 
+    /// <summary>What a witness lacks for running a monitor, and for cutting a side off.</summary>
+    public static string[] MissingWitnessPackages()
+    {
+        var missing = MissingPackages().Where(package => package is ClientPackage or $"ceph-{CephDaemon.Monitor}");
+        return [.. EngineChoice.FindOnPath("nft") is null ? missing.Append("nftables") : missing];
+    }
+
     public static string[] MissingMountPackages(bool hasNewKeys)
     {
         // Kernel clients speak msgr2 since Linux 5.11, and know the new type of key since 7.0.

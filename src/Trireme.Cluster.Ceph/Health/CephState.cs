@@ -63,7 +63,8 @@ internal sealed record CephState(
             !Groups.GetProperty("pg_ready").GetBoolean() || groups.Exists(g => Text(g.Group, "state") == "unknown");
         var sets = groups
             .Select(g => CopySetOf(g.Pool, g.Group, disks))
-            .DistinctBy(set => (string.Join(' ', set.Nodes), set.Wanted, set.Needed, set.Active, set.Damaged));
+            .DistinctBy(set => (string.Join(' ', set.Nodes), set.Wanted, set.Needed, set.Active, set.Damaged))
+            .ToList();
         return new StorageReport(now)
         {
             Error = isSettling && disks.Exists(disk => disk.Up) ? "Ceph is still collecting its disks' status" : null,
@@ -71,7 +72,7 @@ internal sealed record CephState(
             Disks = disks,
             CopySets = disks.Count == 0 ? [] : [.. sets],
             Usage = UsageOf(disks),
-            Problems = [.. ProblemsOf(groups.Select(g => g.Group))],
+            Problems = [.. ProblemsOf(groups.Select(g => g.Group)), .. SideProblemsOf(sets)],
             Warnings =
             [
                 .. Checks
@@ -112,8 +113,34 @@ internal sealed record CephState(
             problems = problems.Prepend(StorageReport.DamageProblem);
         }
 
+        if (PlacementGroup.IsStale(groups.SelectMany(group => Text(group, "state").Split('+'))))
+        {
+            problems = problems.Prepend(StorageReport.StaleProblem);
+        }
+
         var isLaggy = groups.Any(group => Text(group, "state").Split('+').Contains("laggy"));
         return isLaggy ? problems.Append("disks do not answer each other in time") : problems;
+    }
+
+    // While data moves to a new layout, all its copies can exist and still be on one side.
+    private IEnumerable<string> SideProblemsOf(List<StorageCopySet> sets)
+    {
+        var buckets = Items(OsdTree, "nodes");
+        List<DiskHost> hosts =
+        [
+            .. from zone in buckets
+            from child in Items(zone, "children")
+            join host in buckets on child.GetInt32() equals host.GetProperty("id").GetInt32()
+            where Text(host, "type") == "host" && Items(host, "children").Length > 0
+            select new DiskHost(Text(host, "name"), DataPlacement.ZoneOf(Text(zone, "name")), Disks: 1),
+        ];
+        var sides = StorageLayout.SidesOf(hosts);
+        var isOneSided = sets.Exists(set =>
+            StorageLayout.Of(set.Wanted).HasSides
+            && set.Nodes.Count >= set.Wanted
+            && sides.Count(side => side.Any(host => set.Nodes.Contains(host.Name))) == 1
+        );
+        return isOneSided ? ["some data is on one side only"] : [];
     }
 
     private List<StorageDisk> Disks() =>

@@ -100,6 +100,14 @@ public sealed class HealthReporter(
             report = report with { Usage = space with { FillsSoon = fillsSoon } };
         }
 
+        if (report.Error is null && StorageRecords.SideGapOf(settings) is { } gap)
+        {
+            report = report with
+            {
+                Problems = [.. report.Problems, $"a broken link between the sides would stop volumes, because {gap}"],
+            };
+        }
+
         report = report with { Orphans = _scan.Orphans, Warnings = [.. WarningsOf(report, isReleased)] };
         var map = stored
             ?? new ConfigMap

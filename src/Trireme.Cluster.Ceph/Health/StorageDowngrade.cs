@@ -25,8 +25,19 @@ public static class StorageDowngrade
             return $"the binary failed to run: {help.LastErrorLine}";
         }
 
-        return help.Output.Contains("storage-agent", StringComparison.Ordinal)
+        if (!help.Output.Contains("storage-agent", StringComparison.Ordinal))
+        {
+            return "this cluster uses replicated storage, which that version lacks; its volumes would stop working";
+        }
+
+        if (!File.Exists(new CephDirectory(directory).Sides))
+        {
+            return null;
+        }
+
+        var enable = new ChildProcess(binary, ["storage", "enable", "--help"], TimeSpan.FromSeconds(30));
+        return (await enable.RunAsync(cancellationToken)).Output.Contains("--copies", StringComparison.Ordinal)
             ? null
-            : "this cluster uses replicated storage, which that version lacks; its volumes would stop working";
+            : "this cluster keeps its data on two sides, which that version cannot do; see 'trireme storage enable --copies 3'";
     }
 }

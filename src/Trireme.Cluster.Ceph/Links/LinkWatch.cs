@@ -3,6 +3,7 @@ using Microsoft.Extensions.Logging;
 using Trireme.Api;
 using Trireme.Cluster.Daemons;
 using Trireme.Cluster.Members;
+using Trireme.Cluster.Sides;
 using Trireme.Primitives;
 
 namespace Trireme.Cluster.Links;
@@ -51,7 +52,8 @@ internal sealed class LinkWatch(
         {
             var unreachable = await AdvanceDetoursAsync(cancellationToken);
             var monitors = _detours.Count == 0 ? [] : ReadMonitors();
-            await _routes.ApplyAsync(RoutesThrough([.. monitors.Except(unreachable)]), cancellationToken);
+            var relays = _detours.Count == 0 ? [] : ReadSides() ?? monitors;
+            await _routes.ApplyAsync(RoutesThrough([.. relays.Except(unreachable)]), cancellationToken);
             _probe.Listen(_detours.Count > 0);
             await LeaveDeadMonitorsAsync(monitors, cancellationToken);
             var dead = _detours.Where(pair => pair.Value.Misses >= MissesUntilDead).Select(pair => pair.Key);
@@ -96,6 +98,10 @@ internal sealed class LinkWatch(
 
     private List<IPAddress> ReadMonitors() =>
         [.. (NodeState.LoadCluster(directory)?.Monitors ?? []).Select(monitor => IPAddress.Parse(monitor.Address))];
+
+    // With two sides, the third monitor is on the witness, which is too far away to carry data.
+    private List<IPAddress>? ReadSides() =>
+        SidePlan.Load(directory) is { Sides: [_, ..] sides } ? [.. sides.SelectMany(side => side.Addresses())] : null;
 
     private List<RelayRoute> RoutesThrough(List<IPAddress> candidates)
     {

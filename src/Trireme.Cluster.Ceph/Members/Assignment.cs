@@ -1,5 +1,6 @@
 using Trireme.Api;
 using Trireme.Cluster.Daemons;
+using Trireme.Cluster.Sides;
 
 namespace Trireme.Cluster.Members;
 
@@ -33,6 +34,9 @@ internal sealed record Assignment(
 
     /// <summary>The fault that the node is to report.</summary>
     public NodeProblem? Problem { get; init; }
+
+    /// <summary>Null unless the data is on two sides.</summary>
+    public SidePlan? Sides { get; init; }
 
     /// <summary>The node's OSDs that the leader keeps down.</summary>
     public int[]? SuspendedOsds { get; init; }

@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.Net;
 using System.Text.Json;
 using Trireme.Ceph;
@@ -17,9 +18,17 @@ internal sealed record OsdEntry(int Id, Guid Uuid, string? Host, string? ZoneBuc
     public Suspension? Suspension { get; init; }
 
     public string Name => $"osd.{Id}";
+
+    /// <summary>The zone label that its bucket stands for.</summary>
+    public string? Zone => DataPlacement.ZoneOf(ZoneBucket);
 }
 
-internal sealed record PoolEntry(string Name, int Rule, bool HasApplication);
+internal sealed record PoolEntry(string Name, int Rule, bool HasApplication)
+{
+    public int Size { get; init; }
+
+    public int MinSize { get; init; }
+}
 
 /// <summary>What the monitors know about the cluster's members.</summary>
 internal sealed record CephMaps(long Epoch, CephMonitor[] Monitors, string[] Quorum, OsdEntry[] Osds)
@@ -29,7 +38,24 @@ internal sealed record CephMaps(long Epoch, CephMonitor[] Monitors, string[] Quo
     /// </summary>
     public const string RemovedPrefix = "trireme/removed-osds/";
 
+    private const int ConnectivityStrategy = 3;
+
     public PoolEntry[] Pools { get; init; } = [];
+
+    public PoolEntry? VolumePool =>
+        Array.Find(Pools, pool => pool is { Name: CephNames.VolumePool, HasApplication: true });
+
+    /// <summary>The copies that were asked for; null if the cluster has always had the default.</summary>
+    public int? Copies { get; init; }
+
+    public StorageLayout Layout => StorageLayout.Of(Copies);
+
+    public bool ElectsByConnectivity { get; init; }
+
+    public string[] DisallowedLeaders { get; init; } = [];
+
+    /// <summary>The value of <see cref="SideSettings.ReportersKey"/>.</summary>
+    public string? FailureReporters { get; init; }
 
     public Guid[] RemovedDisks { get; init; } = [];
 
@@ -58,6 +84,20 @@ internal sealed record CephMaps(long Epoch, CephMonitor[] Monitors, string[] Quo
         )
         {
             Pools = [.. Items(osds, "pools").Select(PoolOf)],
+            Copies = int.TryParse(ValueOf(StorageLayout.Key), CultureInfo.InvariantCulture, out var copies)
+                ? copies
+                : null,
+            FailureReporters = ValueOf(SideSettings.ReportersKey),
+            ElectsByConnectivity = Number(monitors, "election_strategy") == ConnectivityStrategy,
+
+            // Some releases end this name with a colon and a space.
+            DisallowedLeaders =
+            [
+                .. monitors
+                    .EnumerateObject()
+                    .Where(field => field.Name.StartsWith("disallowed_leaders", StringComparison.Ordinal))
+                    .SelectMany(field => $"{field.Value}".Split(',', StringSplitOptions.RemoveEmptyEntries)),
+            ],
             RemovedDisks =
             [
                 .. keys.EnumerateObject()
@@ -72,6 +112,8 @@ internal sealed record CephMaps(long Epoch, CephMonitor[] Monitors, string[] Quo
             HasFileSystem = Items(osds, "pools")
                 .Any(pool => pool.GetProperty("application_metadata").TryGetProperty("cephfs", out _)),
         };
+
+        string? ValueOf(string key) => keys.TryGetProperty(key, out var value) ? value.GetString() : null;
     }
 
     /// <summary>The OSDs of <c>osd dump</c>, without their places.</summary>
@@ -106,7 +148,11 @@ internal sealed record CephMaps(long Epoch, CephMonitor[] Monitors, string[] Quo
             Text(pool, "pool_name"),
             Number(pool, "crush_rule"),
             pool.GetProperty("application_metadata").GetPropertyCount() > 0
-        );
+        )
+        {
+            Size = Number(pool, "size"),
+            MinSize = Number(pool, "min_size"),
+        };
 
     private static OsdEntry OsdOf(JsonElement osd) =>
         new(Number(osd, "osd"), osd.GetProperty("uuid").GetGuid(), null, null, Number(osd, "up") == 1, 0)

@@ -74,6 +74,6 @@ internal static class DaemonUpdater
             return "some data is damaged";
         }
 
-        return groups.All(group => group.IsClean) ? null : "some data has fewer than three copies";
+        return groups.All(group => group.IsClean) ? null : "some data lacks a copy";
     }
 }

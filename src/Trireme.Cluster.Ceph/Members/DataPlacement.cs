@@ -6,7 +6,7 @@ namespace Trireme.Cluster.Members;
 /// <summary>Keeps the CRUSH map, its rules and the volume pool in step with the nodes.</summary>
 internal sealed class DataPlacement(CephClient ceph)
 {
-    public const int Copies = 3;
+    private const int Copies = 3;
     public const string HostRule = "replicated_rule";
     public const string ZoneRule = "replicated_zones";
 
@@ -21,6 +21,50 @@ internal sealed class DataPlacement(CephClient ceph)
         var zones = hosts.Where(o => o.ZoneBucket != ZonePrefix).DistinctBy(o => o.ZoneBucket).Count();
         var rule = zones >= Copies ? ZoneRule : HostRule;
         return hosts.Count >= Copies ? rule : null;
+    }
+
+    public static string? ZoneOf(string? bucket) =>
+        bucket is not (null or ZonePrefix) && bucket.StartsWith(ZonePrefix, StringComparison.Ordinal)
+            ? bucket[ZonePrefix.Length..]
+            : null;
+
+    /// <summary>The commands that give Trireme's pools this rule, and the layout's sizes.</summary>
+    /// <remarks>A rule of the operator's own stays, and so do the sizes of a cluster that never had a layout set.</remarks>
+    public static IEnumerable<CephCommand> PoolChanges(CephMaps maps, Dictionary<int, string> rules, string rule)
+    {
+        var layout = maps.Layout;
+        foreach (var pool in maps.Pools)
+        {
+            var current = rules.GetValueOrDefault(pool.Rule, "");
+            if (current is not (HostRule or ZoneRule) && !current.StartsWith(SideRule.Prefix, StringComparison.Ordinal))
+            {
+                continue;
+            }
+
+            if (current != rule)
+            {
+                yield return Set(pool, "crush_rule", rule);
+            }
+
+            if (maps.Copies is not null && pool.Size != layout.Copies)
+            {
+                yield return Set(pool, "size", $"{layout.Copies}");
+            }
+
+            // A new size resets the minimum.
+            if (maps.Copies is not null && (pool.Size, pool.MinSize) != (layout.Copies, layout.Needed))
+            {
+                yield return Set(pool, "min_size", $"{layout.Needed}");
+            }
+        }
+
+        static CephCommand Set(PoolEntry pool, string name, string value) =>
+            new("osd pool set")
+            {
+                ["pool"] = pool.Name,
+                ["var"] = name,
+                ["val"] = value,
+            };
     }
 
     /// <summary>Registers an OSD and returns its number. It gets no data until it is up.</summary>
@@ -55,7 +99,7 @@ internal sealed class DataPlacement(CephClient ceph)
     }
 
     /// <summary>Gives each OSD its weight and zone, and each pool its rule.</summary>
-    /// <returns>Whether the CRUSH map changed.</returns>
+    /// <returns>Whether the CRUSH map or a pool changed.</returns>
     public async Task<bool> ReconcileAsync(
         CephMaps maps,
         IReadOnlyList<StorageNode> nodes,
@@ -73,12 +117,7 @@ internal sealed class DataPlacement(CephClient ceph)
             await ceph.RunAsync(change, cancellationToken);
         }
 
-        if (changes.Count == 0 && RuleFor(maps.Osds) is { } rule)
-        {
-            await ReconcilePoolsAsync(maps, rule, cancellationToken);
-        }
-
-        return changes.Count > 0;
+        return changes.Count > 0 || await ReconcilePoolsAsync(maps, cancellationToken);
     }
 
     private static IEnumerable<CephCommand> ChangesOf(OsdEntry osd, StorageNode node, bool isDraining)
@@ -108,13 +147,27 @@ internal sealed class DataPlacement(CephClient ceph)
     private static JsonNode? WeightOf(long bytes) =>
         JsonNode.Parse(FormattableString.Invariant($"{bytes / (double)(1L << 40):F6}"));
 
-    private async Task ReconcilePoolsAsync(CephMaps maps, string rule, CancellationToken cancellationToken)
+    private async Task<bool> ReconcilePoolsAsync(CephMaps maps, CancellationToken cancellationToken)
     {
+        var sideRule = SideRule.For(maps.Layout, DiskHost.Of(maps.Osds.Where(osd => osd.Weight > 0)));
+        var rule = maps.Layout.HasSides ? sideRule?.Name : RuleFor(maps.Osds);
+
+        // With a disk down, another number of copies could leave too few to serve.
+        var isResizing = maps.Copies is not null && maps.VolumePool is { } pool && pool.Size != maps.Copies;
+        if (rule is null || (isResizing && maps.Osds.Any(osd => osd is { IsUp: false, Weight: > 0 })))
+        {
+            return false;
+        }
+
         var rules = (await ceph.QueryAsync(new("osd crush rule dump"), cancellationToken))
             .EnumerateArray()
             .ToDictionary(r => CephMaps.Number(r, "rule_id"), r => CephMaps.Text(r, "rule_name"));
         List<CephCommand> commands = [];
-        if (!rules.ContainsValue(rule))
+        if (!rules.ContainsValue(rule) && rule == sideRule?.Name)
+        {
+            await sideRule.CreateAsync(rules.Keys.DefaultIfEmpty().Max() + 1, ceph.Credentials, cancellationToken);
+        }
+        else if (!rules.ContainsValue(rule))
         {
             var type = rule == ZoneRule ? "zone" : "host";
             commands.Add(
@@ -127,7 +180,7 @@ internal sealed class DataPlacement(CephClient ceph)
             );
         }
 
-        if (!maps.Pools.Any(p => p is { Name: CephNames.VolumePool, HasApplication: true }))
+        if (maps.VolumePool is null)
         {
             commands.Add(new("osd set-require-min-compat-client") { ["version"] = "mimic" });
             commands.Add(
@@ -137,28 +190,18 @@ internal sealed class DataPlacement(CephClient ceph)
                     ["pg_num"] = 32,
                     ["pool_type"] = "replicated",
                     ["rule"] = rule,
+                    ["size"] = maps.Layout.Copies,
                 }
             );
             commands.Add(new("osd pool application enable") { ["pool"] = CephNames.VolumePool, ["app"] = "rbd" });
         }
 
-        // A rule of the operator's own stays.
-        var other = rule == ZoneRule ? HostRule : ZoneRule;
-        foreach (var pool in maps.Pools.Where(p => rules.GetValueOrDefault(p.Rule) == other))
-        {
-            commands.Add(
-                new("osd pool set")
-                {
-                    ["pool"] = pool.Name,
-                    ["var"] = "crush_rule",
-                    ["val"] = rule,
-                }
-            );
-        }
-
+        commands.AddRange(PoolChanges(maps, rules, rule));
         foreach (var command in commands)
         {
             await ceph.RunAsync(command, cancellationToken);
         }
+
+        return commands.Count > 0;
     }
 }

@@ -1,4 +1,5 @@
 using System.Text.Json.Serialization;
+using Trireme.Cluster.Sides;
 
 namespace Trireme.Cluster.Members;
 
@@ -14,4 +15,7 @@ namespace Trireme.Cluster.Members;
 [JsonSerializable(typeof(NodeState))]
 [JsonSerializable(typeof(Assignment))]
 [JsonSerializable(typeof(Suspension))]
+[JsonSerializable(typeof(SidePlan))]
+[JsonSerializable(typeof(WitnessNote))]
+[JsonSerializable(typeof(WitnessRecord[]))]
 internal sealed partial class MembersJson : JsonSerializerContext;

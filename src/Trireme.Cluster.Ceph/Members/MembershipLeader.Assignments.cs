@@ -36,13 +36,16 @@ internal sealed partial class MembershipLeader
     )
     {
         var hosts = plan.Wanted.Count >= 2 ? plan.Wanted : plan.Wanted.Union(maps.Quorum);
-        var monitors = hosts.Order(StringComparer.Ordinal).Select(name => StorageNode.Named(round.Nodes, name));
+        var monitors = hosts
+            .Order(StringComparer.Ordinal)
+            .Select(name => StorageNode.Named(round.Nodes, name))
+            .Where(node => !node.IsWitness);
         var managers = PairFor(CephDaemon.Manager, monitors);
         var metadataServers = maps.HasFileSystem ? PairFor(CephDaemon.Mds, monitors.Reverse()) : [];
         Dictionary<string, Assignment> assignments = [];
         foreach (var node in round.Nodes.Where(n => n.Report is not null))
         {
-            List<string> entities = [CephDirectory.ClientEntity(node.Name)];
+            List<string> entities = node.IsWitness ? [] : [CephDirectory.ClientEntity(node.Name)];
             if (managers.Contains(node))
             {
                 entities.Add(CephDaemon.OfNode(CephDaemon.Manager, node.Name).Entity);

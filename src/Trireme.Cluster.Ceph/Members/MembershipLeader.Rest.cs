@@ -19,6 +19,13 @@ internal sealed partial class MembershipLeader
         logger
     );
 
+    private readonly ObjectWatch<ConfigMap> _witnesses = new(
+        StorageRecords.Namespace,
+        ReplicatedStorage.WitnessesConfigMap,
+        time,
+        logger
+    );
+
     // What the last round saw, if every daemon was up and none was under suspicion. Otherwise timers are running.
     private OsdView? _calmView;
 
@@ -28,13 +35,21 @@ internal sealed partial class MembershipLeader
             cancellationToken,
             stop => _nodes.RunAsync(client, stop),
             stop => _secrets.RunAsync(client, stop),
-            stop => _requests.RunAsync(client, stop)
+            stop => _requests.RunAsync(client, stop),
+            stop => _witnesses.RunAsync(client, stop)
         );
 
     private async Task<bool> MayRestAsync(CancellationToken cancellationToken)
     {
         var isCalm = _calmView is not null && await _writeTimer.IsIdleAsync(_calmView, cancellationToken);
         var stamp = isCalm ? await CephStamp.ReadAsync(ceph, time, cancellationToken) : null;
-        return _changes.IsUnchanged(stamp, _nodes.Current, _secrets.Current, _requests.Current, IsClusterOff());
+        return _changes.IsUnchanged(
+            stamp,
+            _nodes.Current,
+            _secrets.Current,
+            _requests.Current,
+            _witnesses.Current,
+            IsClusterOff()
+        );
     }
 }

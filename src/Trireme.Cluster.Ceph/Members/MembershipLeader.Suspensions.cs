@@ -20,7 +20,7 @@ internal sealed partial class MembershipLeader
         CancellationToken cancellationToken
     )
     {
-        var view = new OsdView(maps.Osds, round.Nodes, failingChecks);
+        var view = new OsdView(maps.Osds, round.Nodes, failingChecks) { Layout = maps.Layout };
         foreach (var osd in maps.Osds)
         {
             if (osd.Suspension is { HasEnded: false } suspension && _policy.MustReadmit(osd, suspension, view))
@@ -49,6 +49,7 @@ internal sealed partial class MembershipLeader
         var candidates = faults.FindAll(f =>
             f.Osd is { IsUp: true, IsKeptDown: false, Suspension: null or { HasEnded: true } }
             && !OsdPolicy.IsNeeded(f.Osd, view)
+            && OsdPolicy.IsWorthACopy(f.Fault, maps.Layout)
         );
         return candidates.Count > 0 ? candidates[0] : null;
     }
@@ -106,7 +107,7 @@ internal sealed partial class MembershipLeader
 
         // That answer rests on statistics, which lag the maps.
         var maps = await CephMaps.ReadAsync(ceph, cancellationToken);
-        var view = new OsdView(maps.Osds, await ReadNodesAsync(cancellationToken), []);
+        var view = new OsdView(maps.Osds, await ReadNodesAsync(cancellationToken), []) { Layout = maps.Layout };
         return OsdPolicy.IsNeeded(osd, view)
             ? "another node's disk is down"
             : StorageNode.CordonAmong(view.SiblingsOf(osd).Select(view.NodeOf));

@@ -3,6 +3,7 @@ using Trireme.Api.Models.Core.V1;
 using Trireme.Ceph;
 using Trireme.Client;
 using Trireme.Cluster.Daemons;
+using Trireme.Cluster.Sides;
 using Trireme.Primitives;
 
 namespace Trireme.Cluster.Members;
@@ -42,7 +43,11 @@ internal sealed partial class MembershipLeader(
             return true;
         }
 
-        var round = new Round(requested ?? StorageSettings.Empty, await ReadNodesAsync(cancellationToken), secret);
+        // A witness takes no part in a cluster that has always had three copies.
+        var nodes = await ReadNodesAsync(cancellationToken);
+        var hasSides = StorageLayout.Of(requested?.Copies).HasSides;
+        nodes.RemoveAll(node => !hasSides && node is { IsWitness: true, Report.Fsid: null });
+        var round = new Round(requested ?? StorageSettings.Empty, nodes, secret);
         _isBusy = false;
         string? message;
         try
@@ -62,7 +67,7 @@ internal sealed partial class MembershipLeader(
         await StorageRecords.UpdateAsync(
             client,
             settings =>
-                settings with
+                WithLayout(settings, round) with
                 {
                     Message = message,
                     Disks = [.. settings.Disks.Where(disk => !IsFinished(disk, round))],
@@ -84,7 +89,7 @@ internal sealed partial class MembershipLeader(
             .Named(round.Nodes, request.Node)
             .Report?.Disks.Any(d => d.Id == request.Id && d.State != DiskState.Preparing) == true;
 
-    /// <summary>Lists the machines' Nodes, and starts the agent of each that has joined.</summary>
+    /// <summary>Lists the machines' Nodes and the witnesses, and starts the agent of each node that has joined.</summary>
     private async Task<List<StorageNode>> ReadNodesAsync(CancellationToken cancellationToken)
     {
         var machines = (await client.ListAsync<Node>(null, null, cancellationToken))
@@ -95,7 +100,8 @@ internal sealed partial class MembershipLeader(
             await StorageRecords.SetAgentAsync(client, node.Metadata.Name!, runs: true, cancellationToken);
         }
 
-        return machines.ConvertAll(StorageNode.Of);
+        var nodes = machines.ConvertAll(StorageNode.Of);
+        return [.. nodes, .. await WitnessRecords.ReadAsync(client, nodes, cancellationToken)];
     }
 
     /// <returns>What the leader waits for, if anything.</returns>
@@ -113,12 +119,14 @@ internal sealed partial class MembershipLeader(
             await ceph.RunAsync(command, cancellationToken);
         }
 
+        maps = await RecordLayoutAsync(round, maps, cancellationToken);
         cluster = await RecordMonitorsAsync(round, cluster, maps, cancellationToken);
         var plan = MonitorPlanner.Plan(maps, round.Nodes, round.Settings.Removals, FailedMonitors(round, maps));
-        await _keys.RevokeUnusedAsync(round.Nodes, cancellationToken);
+        await _keys.RevokeUnusedAsync(round.Nodes.FindAll(node => !node.IsWitness), cancellationToken);
         var assignments = await AssignAsync(round, cluster, maps, plan, cancellationToken);
         var checks = CephMaps.FailingChecks(await ceph.QueryAsync(new("health"), cancellationToken));
         var faulty = await JudgeOsdsAsync(round, maps, checks, assignments, cancellationToken);
+        await AssignSidesAsync(round, cluster, maps, assignments, cancellationToken);
         await PublishAsync(round, assignments, cancellationToken);
         var waiting = await RemoveMonitorAsync(round, maps, plan, cancellationToken);
 
@@ -188,5 +196,11 @@ internal sealed partial class MembershipLeader(
     private sealed record Round(StorageSettings Settings, List<StorageNode> Nodes, Secret? ClusterSecret)
     {
         public Dictionary<StorageRemoval, StorageRemoval> Progress { get; } = [];
+
+        /// <summary>Ceph's, once it has answered.</summary>
+        public StorageLayout? Layout { get; set; }
+
+        /// <inheritdoc cref="StorageSettings.SideGap"/>
+        public string? SideGap { get; set; }
     }
 }

@@ -46,7 +46,7 @@ internal static class MonitorPlanner
             .Where(n => n.CanRunDaemons && !members.Contains(n) && !removals.Any(n.IsTargetOf))
             .Where(n => VersionCheck.FindMismatch(n, nodes) is null);
         var staying = members.Where(n => !IsLeaving(n) && !failed.Contains(n.Name));
-        var wanted = Choose(staying.Concat(spares), maps);
+        var wanted = Choose(staying.Concat(spares).Where(n => maps.Layout.HasSides || !n.IsWitness), maps);
         var isSettled = wanted.TrueForAll(IsUp);
         var remove = members.Find(n => !IsUp(n) && (IsForced(n) || MustRejoin(n)));
         remove ??= members

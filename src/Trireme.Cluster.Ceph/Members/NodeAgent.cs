@@ -1,4 +1,3 @@
-using System.Net;
 using System.Text.Json;
 using Microsoft.Extensions.Logging;
 using Trireme.Api;
@@ -8,13 +7,9 @@ using Trireme.Ceph;
 using Trireme.Client;
 using Trireme.Cluster.Daemons;
 using Trireme.Component.Lifetime;
-using Trireme.Component.Resources;
 using Trireme.Primitives;
 
 namespace Trireme.Cluster.Members;
-
-/// <summary>The machine on which an agent runs.</summary>
-internal sealed record AgentMachine(CephDirectory Directory, string Name, IPAddress Address, string BootId);
 
 /// <summary>Keeps this machine's Ceph files and daemons as the leader assigns them, and reports on them.</summary>
 /// <param name="machine">This machine.</param>
@@ -34,8 +29,7 @@ internal sealed class NodeAgent(
 {
     private readonly CephDirectory _directory = machine.Directory;
     private readonly LocalDaemons _daemons = new(machine.Directory, supervisor);
-    private readonly CephPrograms _programs = new();
-    private readonly long _memory = MachineResources.Capacity().MemoryBytes;
+    private readonly LocalMembership _membership = new(machine, isServer: admin is not null, supervisor);
     private readonly ObjectWatch<Node> _node = new(null, machine.Name, time, logger);
     private readonly ObjectWatch<Secret> _shared = new(
         StorageRecords.Namespace,
@@ -59,8 +53,6 @@ internal sealed class NodeAgent(
 
     /// <inheritdoc cref="Assignment.SuspendedOsds"/>
     public int[]? SuspendedOsds { get; private set; }
-
-    private MonitorStore Store => new(_directory, machine.Name, _daemons);
 
     private LocalDisks Disks => new(_directory, _daemons, time, logger);
 
@@ -87,7 +79,7 @@ internal sealed class NodeAgent(
         string? error = null;
         Func<CancellationToken, Task>[] steps =
         [
-            ResumeAsync,
+            _membership.ResumeAsync,
             ShareClusterAsync,
             ApplyAsync,
             FetchAdminKeyAsync,
@@ -114,17 +106,6 @@ internal sealed class NodeAgent(
         return await ReportAsync(error, cancellationToken);
     }
 
-    private string TokenOf(NodeState state) => $"{state.Id:N}/{machine.BootId}";
-
-    private async Task ResumeAsync(CancellationToken cancellationToken)
-    {
-        if (NodeState.LoadCluster(_directory) is { } cluster)
-        {
-            WriteFiles(cluster);
-            await Store.ResumeAsync(cluster, cancellationToken);
-        }
-    }
-
     /// <summary>Keeps the newer of a server's and the API's record in both, so that either can be lost.</summary>
     private async Task ShareClusterAsync(CancellationToken cancellationToken)
     {
@@ -146,71 +127,7 @@ internal sealed class NodeAgent(
         }
         else if (shared is not null)
         {
-            await AdoptAsync(shared, cancellationToken);
-        }
-    }
-
-    /// <returns>False if this machine knows a newer record.</returns>
-    private async Task<bool> AdoptAsync(CephCluster cluster, CancellationToken cancellationToken)
-    {
-        var own = NodeState.LoadCluster(_directory);
-        if (own is not null && own.Fsid != cluster.Fsid)
-        {
-            await LeaveAsync(own, cluster, cancellationToken);
-            own = null;
-        }
-
-        if (own?.Epoch > cluster.Epoch)
-        {
-            return false;
-        }
-
-        var keepsKey = admin is not null || Store.Exists;
-        cluster = cluster with { MonitorKey = cluster.MonitorKey ?? (keepsKey ? own?.MonitorKey : null) };
-        NodeState.SaveCluster(_directory, cluster);
-        WriteFiles(cluster);
-
-        // A daemon learns new monitors only from the old ones.
-        if (own is not null && !own.Monitors.Intersect(cluster.Monitors).Any())
-        {
-            foreach (var daemon in CephDaemon.Enabled(_directory).Where(d => d.Type != CephDaemon.Monitor))
-            {
-                await supervisor.RestartAsync(daemon, cancellationToken);
-            }
-        }
-
-        return true;
-    }
-
-    private async Task LeaveAsync(CephCluster own, CephCluster next, CancellationToken cancellationToken)
-    {
-        if (!next.Supersedes(own) || NodeState.Load(_directory).Disks.Any(d => d.State == DiskState.Ready))
-        {
-            throw new PhaseException($"{_directory.Root} belongs to {own}, not to {next}, and is left as it is");
-        }
-
-        await Store.RetireAsync(cancellationToken);
-        File.Delete(_directory.AdminKeyring);
-        File.Delete(_directory.ClientKeyring);
-    }
-
-    private void WriteFiles(CephCluster cluster)
-    {
-        LocalDaemons.EnsureFile(_directory.Config, CephConfig.Render(_directory, cluster, machine.Address));
-        ManagerPython.WriteTo(_directory.Root);
-        if (cluster.MonitorKey is { } key)
-        {
-            var keyring = $"[{CephKeys.MonitorEntity}]\nkey = {key}\ncaps mon = \"allow *\"\n";
-            LocalDaemons.EnsureFile(_directory.MonitorKeyring, keyring);
-        }
-        else
-        {
-            File.Delete(_directory.MonitorKeyring);
-        }
-
-        if (admin is null)
-        {
-            File.Delete(_directory.AdminKeyring);
+            await _membership.AdoptAsync(shared, cancellationToken);
         }
     }
 
@@ -221,9 +138,7 @@ internal sealed class NodeAgent(
         var secret = await _assignment.FindAsync(client, cancellationToken);
         if (
             StorageSecrets.Read(secret, MembersJson.Default.Assignment) is not { } assignment
-            || assignment.Token != TokenOf(state)
-            || assignment.Sequence < state.Sequence
-            || !await AdoptAsync(assignment.Cluster, cancellationToken)
+            || !await _membership.AcceptAsync(assignment, state, cancellationToken)
         )
         {
             return;
@@ -241,15 +156,7 @@ internal sealed class NodeAgent(
             LocalDaemons.EnsureKeyring(_directory.ClientKeyring, entity, key);
         }
 
-        if (assignment.CreatesMonitor)
-        {
-            await Store.EnsureAsync(assignment.Cluster, cancellationToken);
-        }
-        else if (assignment.HasQuorum && !assignment.Cluster.HasMonitor(machine.Name))
-        {
-            await Store.RetireAsync(cancellationToken);
-        }
-
+        await _membership.ApplyAsync(assignment, cancellationToken);
         if (assignment.HasQuorum)
         {
             await ApplyStatelessAsync(CephDaemon.Manager, assignment, cancellationToken);
@@ -257,10 +164,7 @@ internal sealed class NodeAgent(
             await Disks.ApplyAsync(assignment, cancellationToken);
         }
 
-        if (CephDaemon.Enabled(_directory).Find(d => Describe(d) == assignment.Restart) is { } outdated)
-        {
-            await supervisor.RestartAsync(outdated, cancellationToken);
-        }
+        await _membership.RestartOutdatedAsync(assignment, cancellationToken);
     }
 
     private void AcceptFindings(Assignment assignment)
@@ -296,7 +200,7 @@ internal sealed class NodeAgent(
         }
 
         // The first quorum may be waiting for this machine's monitor.
-        if (cluster.Epoch == 0 && cluster.HasMonitor(machine.Name) && !Store.Exists)
+        if (cluster.Epoch == 0 && cluster.HasMonitor(machine.Name) && !_membership.HasMonitor)
         {
             return;
         }
@@ -306,14 +210,11 @@ internal sealed class NodeAgent(
         LocalDaemons.EnsureKeyring(_directory.AdminKeyring, CephDirectory.AdminEntity, key);
     }
 
-    private DaemonReport Describe(CephDaemon daemon) =>
-        new(daemon.Type, daemon.Id) { OutdatedPid = supervisor.FindOutdated(daemon) };
-
     private async Task<NodeReport> SurveyAsync(string? error, CancellationToken cancellationToken)
     {
-        var state = NodeState.Load(_directory);
         var disks = await Disks.SurveyAsync(cancellationToken);
-        var version = await _programs.VersionAsync(cancellationToken);
+        var report = await _membership.SurveyAsync(error, cancellationToken);
+        var version = report.CephVersion;
         var knowsNewKeys = CephVersion.Parse(version)?.HasNewKeys;
         var hasNewKey = CephVersion.HasNewKey(_directory.ClientKeyring);
         if ((hasNewKey, knowsNewKeys) is (true, false))
@@ -322,24 +223,10 @@ internal sealed class NodeAgent(
                 $"Ceph {version} cannot read this cluster's keys: install at least {CephVersion.FirstWithNewKeys}";
         }
 
-        return new NodeReport(
-            MachineIdentity.ReadId(_directory.Machine),
-            TokenOf(state),
-            machine.Address.ToString(),
-            CephPrograms.MissingPackages(),
-            disks,
-            [.. CephDaemon.Enabled(_directory).Select(Describe)]
-        )
+        return report with
         {
-            CephVersion = version,
+            Disks = disks,
             MissingMountPackages = CephPrograms.MissingMountPackages(hasNewKey ?? knowsNewKeys ?? false),
-            MemoryBytes = _memory,
-            Fsid = NodeState.LoadCluster(_directory)?.Fsid,
-            IsClient = File.Exists(_directory.ClientKeyring),
-            Sequence = state.Sequence,
-            MonitorHold = File.Exists(_directory.MonitorHold)
-                ? await File.ReadAllTextAsync(_directory.MonitorHold, cancellationToken)
-                : null,
             Error = error,
         };
     }

@@ -36,7 +36,7 @@ internal sealed record NodeState(Guid Id, long Sequence, DiskReport[] Disks)
         return this;
     }
 
-    private static T? Read<T>(string path, JsonTypeInfo<T> type, Func<T, bool> isValid)
+    internal static T? Read<T>(string path, JsonTypeInfo<T> type, Func<T, bool> isValid)
         where T : class
     {
         if (!File.Exists(path))

@@ -14,6 +14,8 @@ internal sealed record OsdView(IReadOnlyList<OsdEntry> Osds, IReadOnlyList<Stora
     /// <summary>The OSDs that data is moving to; empty unless a test write was slow.</summary>
     public IReadOnlyList<int> BackfillTargets { get; init; } = [];
 
+    public StorageLayout Layout { get; init; } = StorageLayout.Default;
+
     public bool HasSlowRequests => Checks.Contains("SLOW_OPS");
 
     public StorageNode NodeOf(OsdEntry osd) => StorageNode.Named(Nodes, osd.Host ?? "");
@@ -42,8 +44,12 @@ internal sealed class OsdPolicy(TimeProvider time)
     /// <summary>Whether volumes might block without this OSD.</summary>
     public static bool IsNeeded(OsdEntry osd, OsdView view) =>
         view.SiblingsOf(osd).Any(sibling => !sibling.IsUp)
-        || view.SiblingsOf(osd).DistinctBy(sibling => sibling.Host).Count() < DataPlacement.Copies - 1
+        || view.SiblingsOf(osd).DistinctBy(sibling => sibling.Host).Count() < view.Layout.Domains - 1
         || view.Checks.Contains("OBJECT_UNFOUND");
+
+    /// <summary>Whether a suspension is better than the fault. Slow writes are better than a single copy.</summary>
+    public static bool IsWorthACopy(OsdFault fault, StorageLayout layout) =>
+        fault != OsdFault.Slow || layout.Copies > 2;
 
     public static NodeProblem Describe(OsdEntry osd, OsdFault fault)
     {

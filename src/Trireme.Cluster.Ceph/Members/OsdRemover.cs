@@ -13,8 +13,6 @@ internal sealed class OsdRemover(
     Func<CancellationToken, Task<List<StorageNode>>> readNodes
 )
 {
-    private const double FullestAfterRemoval = 0.8;
-
     /// <summary>Each check must see the result of the last purge, so a round does only one.</summary>
     public bool HasPurged { get; private set; }
 
@@ -54,7 +52,7 @@ internal sealed class OsdRemover(
         };
     }
 
-    /// <summary>Finishes interrupted purges, and purges abandoned OSDs once all data has three copies again.</summary>
+    /// <summary>Finishes interrupted purges, and purges abandoned OSDs once all data has all copies again.</summary>
     public async Task CleanUpAsync(CancellationToken cancellationToken)
     {
         foreach (var osd in maps.Osds)
@@ -67,7 +65,7 @@ internal sealed class OsdRemover(
             else if (IsAbandoned(osd, StorageNode.Named(nodes, osd.Host ?? "")))
             {
                 Draining.Add(osd.Uuid);
-                await TryPurgeAsync(osd, acceptsTwoCopies: false, isAutomatic: true, cancellationToken);
+                await TryPurgeAsync(osd, acceptsFewerCopies: false, isAutomatic: true, cancellationToken);
             }
         }
     }
@@ -91,34 +89,36 @@ internal sealed class OsdRemover(
                 : null;
         }
 
-        var hosts = Remaining(maps).Where(o => o.IsUp).DistinctBy(o => o.Host).Count();
+        var working = Remaining(maps).FindAll(o => o.IsUp);
         var holdsData = targets.Exists(osd => MayHoldData(osd, maps));
         var isLost =
             IsAbandoned(next, node)
             || node.LiveReport?.Disks.Any(d => d.Id == next.Uuid && d.State == DiskState.Missing) == true;
         var isForced = removal.Force || (isLost && !next.IsUp);
-        var needed = isForced ? DataPlacement.Copies - 1 : DataPlacement.Copies;
-        if (holdsData && hosts < needed)
+        if (holdsData && CheckCopies(maps.Layout, working, isForced, next.IsUp) is { } shortage)
         {
-            return Blocked(
-                $"{needed} machines with a working disk are needed, and {hosts} would be left: add a disk first"
-            );
+            return Blocked($"{shortage}: add a disk first");
         }
 
-        // Data that can still be moved keeps its three copies, even when forced.
-        var acceptsTwoCopies = isForced && (hosts < DataPlacement.Copies || !next.IsUp);
-        if (holdsData && acceptsTwoCopies && CordonBeside(next, Remaining(maps), nodes) is { } cordon)
+        if (holdsData && removal.AcceptsDataLoss)
+        {
+            await GiveUpWritesAsync(targets, cancellationToken);
+        }
+
+        // Data that can still be moved keeps all copies, even when forced.
+        var acceptsFewerCopies = isForced && (!maps.Layout.CanPlaceOn(DiskHost.Of(working)) || !next.IsUp);
+        if (holdsData && acceptsFewerCopies && CordonBeside(next, Remaining(maps), nodes) is { } cordon)
         {
             return Blocked($"{cordon}: uncordon it first");
         }
 
-        if (holdsData && !acceptsTwoCopies)
+        if (holdsData && !acceptsFewerCopies)
         {
             var isStarting = targets.Exists(osd => osd.Weight > 0);
             if (isStarting)
             {
                 var usage = CephMaps.Items(await ceph.QueryAsync(new("osd df"), cancellationToken), "nodes");
-                if (CheckRoom(removal, usage, maps.Osds, Remaining(maps)) is { } held)
+                if (CheckRoom(removal, usage, maps.Osds, Remaining(maps), maps.Layout) is { } held)
                 {
                     return held;
                 }
@@ -135,7 +135,7 @@ internal sealed class OsdRemover(
 
         // Ceph would wait ten minutes before it replaces these copies, and for ever if many OSDs are down.
         Draining.UnionWith(targets.Where(osd => !osd.IsUp).Select(osd => osd.Uuid));
-        var waiting = await TryPurgeAsync(next, acceptsTwoCopies, isAutomatic: false, cancellationToken);
+        var waiting = await TryPurgeAsync(next, acceptsFewerCopies, isAutomatic: false, cancellationToken);
         return removal with { IsBlocked = false, Message = waiting ?? $"removing {next.Name}" };
 
         StorageRemoval Blocked(string reason) => removal with { IsBlocked = true, Message = reason };
@@ -156,7 +156,8 @@ internal sealed class OsdRemover(
         StorageRemoval removal,
         JsonElement[] usage,
         IEnumerable<OsdEntry> osds,
-        IEnumerable<OsdEntry> remaining
+        IEnumerable<OsdEntry> remaining,
+        StorageLayout layout
     )
     {
         var sizes = usage.ToLookup(o => CephMaps.Number(o, "id"), o => o.GetProperty("kb").GetInt64() << 10);
@@ -172,10 +173,9 @@ internal sealed class OsdRemover(
         }
 
         var used = usage.Sum(o => o.GetProperty("kb_used_data").GetInt64() << 10);
-        var working = remaining.Where(o => o.IsUp).ToList();
-        var usesZones = DataPlacement.RuleFor(working) == DataPlacement.ZoneRule;
-        var domains = working.GroupBy(o => usesZones ? o.ZoneBucket : o.Host);
-        return Fits(used / DataPlacement.Copies, domains.Select(domain => domain.Sum(o => sizes[o.Id].Sum())))
+        var working = remaining.Where(o => o.IsUp).ToLookup(o => o.Host ?? "");
+        var hosts = DiskHost.Of(working.SelectMany(host => host));
+        return layout.Fits(used / layout.Copies, hosts, host => working[host].Select(o => sizes[o.Id].Sum()))
             ? null
             : removal with
             {
@@ -184,10 +184,20 @@ internal sealed class OsdRemover(
             };
     }
 
-    /// <summary>Whether three copies of the data fit, with at most one in each failure domain.</summary>
-    public static bool Fits(long copyBytes, IEnumerable<long> domainBytes) =>
-        domainBytes.Sum(size => Math.Min(copyBytes, (long)(size * FullestAfterRemoval)))
-        >= copyBytes * DataPlacement.Copies;
+    /// <summary>Why too few copies would be left on these working OSDs, or null. No working copy leaves a single one.</summary>
+    public static string? CheckCopies(StorageLayout layout, List<OsdEntry> working, bool isForced, bool isTargetUp)
+    {
+        var left = layout.CopiesOn(working);
+        var servesWithFewer = left >= layout.Needed && (layout.Needed > 1 || !isTargetUp);
+        if (layout.CanPlaceOn(DiskHost.Of(working)) || (isForced && servesWithFewer))
+        {
+            return null;
+        }
+
+        return layout.HasSides
+            ? $"{layout.Copies} copies need {layout.Requirement}"
+            : $"{(isForced ? layout.Needed : layout.Copies)} machines with a working disk are needed, and {left} would be left";
+    }
 
     // Purging an OSD that is already down takes no copy away.
     private static string? CordonBeside(OsdEntry osd, List<OsdEntry> others, IReadOnlyList<StorageNode> current) =>
@@ -206,9 +216,24 @@ internal sealed class OsdRemover(
                 .Where(osd => !current.RemovedDisks.Contains(osd.Uuid)),
         ];
 
+    // Ceph then stops waiting for these OSDs, and serves the older copies.
+    private async Task GiveUpWritesAsync(List<OsdEntry> targets, CancellationToken cancellationToken)
+    {
+        var groups = await PlacementGroup.ListAsync(ceph, cancellationToken);
+        foreach (
+            var osd in targets.Where(osd => !osd.IsUp && groups.Any(group => PlacementGroup.IsStale(group.States)))
+        )
+        {
+            await ceph.RunAsync(
+                new("osd lost") { ["id"] = osd.Id, ["yes_i_really_mean_it"] = true },
+                cancellationToken
+            );
+        }
+    }
+
     private async Task<string?> TryPurgeAsync(
         OsdEntry osd,
-        bool acceptsTwoCopies,
+        bool acceptsFewerCopies,
         bool isAutomatic,
         CancellationToken cancellationToken
     )
@@ -219,13 +244,13 @@ internal sealed class OsdRemover(
         }
 
         var cause = isAutomatic ? $"its machine no longer has {osd.Name}" : $"the removal of {osd.Name} was requested";
-        return await WhyNeededAsync(osd, maps, acceptsTwoCopies, cancellationToken)
+        return await WhyNeededAsync(osd, maps, acceptsFewerCopies, cancellationToken)
             ?? await gate(osd.Host!, cause, isAutomatic, PurgeIfUnneededAsync, cancellationToken);
 
         async Task PurgeIfUnneededAsync(CancellationToken token)
         {
             var current = await CephMaps.ReadAsync(ceph, token);
-            if (current.Osds.Contains(osd) && await WhyNeededAsync(osd, current, acceptsTwoCopies, token) is null)
+            if (current.Osds.Contains(osd) && await WhyNeededAsync(osd, current, acceptsFewerCopies, token) is null)
             {
                 await ceph.RunAsync(
                     new("config-key set") { ["key"] = CephMaps.RemovedPrefix + osd.Uuid, ["val"] = osd.Name },
@@ -239,7 +264,7 @@ internal sealed class OsdRemover(
     private async Task<string?> WhyNeededAsync(
         OsdEntry osd,
         CephMaps current,
-        bool acceptsTwoCopies,
+        bool acceptsFewerCopies,
         CancellationToken cancellationToken
     )
     {
@@ -252,16 +277,21 @@ internal sealed class OsdRemover(
         {
             var groups = await PlacementGroup.ListAsync(ceph, cancellationToken);
             var others = Remaining(current).FindAll(o => o.Id != osd.Id);
-            if (acceptsTwoCopies)
+            if (!osd.IsUp && groups.Any(group => PlacementGroup.IsStale(group.States)))
+            {
+                return $"{osd.Name} may have the newest writes: start it, or pass --accept-data-loss";
+            }
+
+            if (acceptsFewerCopies)
             {
                 await ceph.RunAsync(
                     new("osd ok-to-stop") { ["ids"] = CephCommand.List($"{osd.Id}") },
                     cancellationToken
                 );
-                var isCovered = groups.Length > 0 && groups.All(group => group.HasTwoCopiesOn(others));
+                var isCovered = groups.Length > 0 && groups.All(group => group.IsServedBy(others, current.Layout));
                 return isCovered
                     ? CordonBeside(osd, others, await readNodes(cancellationToken))
-                    : $"some data does not have two copies without {osd.Name}";
+                    : $"some data does not have enough copies without {osd.Name}";
             }
 
             // With JSON output, this command succeeds whatever its verdict is.

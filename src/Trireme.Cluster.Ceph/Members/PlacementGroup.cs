@@ -40,11 +40,14 @@ internal sealed record PlacementGroup(string[] States, int[] Acting)
         ];
     }
 
-    /// <summary>Whether these OSDs hold two complete copies. During recovery an acting OSD may lack objects.</summary>
-    public bool HasTwoCopiesOn(IEnumerable<OsdEntry> osds) =>
+    /// <summary>Whether Ceph refuses to serve it, because OSDs that are down may have newer writes.</summary>
+    public static bool IsStale(IEnumerable<string> states) => states.Any(state => state is "down" or "incomplete");
+
+    /// <summary>Whether these OSDs hold enough complete copies. During recovery an acting OSD may lack objects.</summary>
+    public bool IsServedBy(IEnumerable<OsdEntry> osds, StorageLayout layout) =>
         IsActive
         && !States.Any(s =>
             s.StartsWith("recover", StringComparison.Ordinal) || s is "backfill_unfound" or "inconsistent"
         )
-        && osds.Where(osd => osd.IsUp && Acting.Contains(osd.Id)).DistinctBy(osd => osd.Host).Count() >= 2;
+        && layout.CopiesOn(osds.Where(osd => osd.IsUp && Acting.Contains(osd.Id))) >= layout.Needed;
 }

@@ -1,6 +1,7 @@
 using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Pods;
+using Trireme.Api.Volumes;
 
 namespace Trireme.Cluster.Members;
 
@@ -8,6 +9,15 @@ namespace Trireme.Cluster.Members;
 internal sealed record StorageNode(string Name, string? Zone, bool IsReady, NodeReport? Report)
 {
     public bool IsServer { get; init; }
+
+    /// <summary>Whether it is no node, and can only run a monitor.</summary>
+    public bool IsWitness { get; init; }
+
+    /// <inheritdoc cref="Sides.WitnessRecord.Arbitrates"/>
+    public bool Arbitrates { get; init; }
+
+    /// <summary>The side that its Node is annotated with.</summary>
+    public string? Side { get; init; }
 
     public bool IsCordoned { get; init; }
 
@@ -29,9 +39,14 @@ internal sealed record StorageNode(string Name, string? Zone, bool IsReady, Node
         {
             Unreachable = node.Metadata.Annotations?.GetValueOrDefault(FailoverAnnotations.UnreachablePeers)?.Split(',')
                 ?? [],
+            Side = node.Metadata.Annotations?.GetValueOrDefault(ReplicatedStorage.SideAnnotation),
             IsCordoned = node.Spec?.Unschedulable == true,
             IsServer = node.Metadata.Labels?.ContainsKey(WellKnownLabels.ControlPlane) == true,
         };
+
+    /// <summary>A witness is trusted like a server, and shares its zone with nobody: no label has a slash.</summary>
+    public static StorageNode OfWitness(string name, bool isReady, NodeReport report) =>
+        new(name, "/witness", isReady, report) { IsServer = true, IsWitness = true };
 
     /// <summary>The node of this name, or a placeholder for one that the API does not have.</summary>
     public static StorageNode Named(IEnumerable<StorageNode> nodes, string name) =>

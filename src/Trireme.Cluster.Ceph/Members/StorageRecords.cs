@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Text.Json;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Volumes;
@@ -45,10 +46,7 @@ public static class StorageRecords
         {
             var report = JsonSerializer.Deserialize(json, MembersJson.Default.NodeReport);
             var isValid =
-                report is not null
-                && System.Net.IPAddress.TryParse(report.Address, out _)
-                && report.Disks.All(d => d is not null)
-                && report.Daemons.All(d => d is not null)
+                IsValid(report)
                 && report.MachineId == annotations.GetValueOrDefault(MachineIdentity.IdAnnotation, report.MachineId);
             return isValid ? report : null;
         }
@@ -57,6 +55,12 @@ public static class StorageRecords
             return null;
         }
     }
+
+    internal static bool IsValid([NotNullWhen(true)] NodeReport? report) =>
+        report is not null
+        && System.Net.IPAddress.TryParse(report.Address, out _)
+        && report.Disks.All(d => d is not null)
+        && report.Daemons.All(d => d is not null);
 
     /// <summary>The requests, or null if storage is not enabled.</summary>
     /// <exception cref="PhaseException">The ConfigMap is invalid.</exception>
@@ -101,6 +105,19 @@ public static class StorageRecords
             {
                 // Another writer came first.
             }
+        }
+    }
+
+    /// <summary>The <see cref="StorageSettings.SideGap"/>; null also if the ConfigMap is invalid, which the leader reports.</summary>
+    internal static string? SideGapOf(ConfigMap? map)
+    {
+        try
+        {
+            return map is null ? null : Parse(map).SideGap;
+        }
+        catch (PhaseException)
+        {
+            return null;
         }
     }
 

@@ -12,6 +12,15 @@ public sealed record StorageSettings(DiskRequest[] Disks, StorageRemoval[] Remov
     /// <summary>What currently keeps the leader from making progress.</summary>
     public string? Message { get; init; }
 
+    /// <summary>The copies for a new Ceph cluster; null for three. The leader keeps it equal to those that Ceph has.</summary>
+    public int? Copies { get; init; }
+
+    /// <summary>Whether <see cref="Copies"/> is a request to change an existing cluster. The leader clears it.</summary>
+    public bool ChangesCopies { get; init; }
+
+    /// <summary>Set by the leader: why a broken link between two sides would not be settled. It degrades storage.</summary>
+    public string? SideGap { get; init; }
+
     /// <summary>Adds the request, which also readmits a machine that was removed earlier.</summary>
     public StorageSettings With(DiskRequest disk) =>
         this with
@@ -62,6 +71,9 @@ public sealed record StorageRemoval(string Node, string MachineId)
 
     /// <summary>Accepts two copies and two monitors where no machine can take the third.</summary>
     public bool Force { get; init; }
+
+    /// <summary>Lets older copies serve if the newest writes are only on these disks, which are down.</summary>
+    public bool AcceptsDataLoss { get; init; }
 
     /// <summary>Set by the leader.</summary>
     public bool IsDone { get; init; }

@@ -74,7 +74,11 @@ public static class HostPreflight
         var address = config.AdvertiseAddress;
         var link = InterfaceAddress.All().FirstOrDefault(a => a.Address.Equals(address))
             ?? new InterfaceAddress("", address, Flow.Only(address).PrefixLength);
-        var flows = FlowTable.Of(config, link, hasCeph: context.FindProgram("ceph-osd") is not null);
+        var flows = FlowTable.Of(
+            config,
+            link,
+            hasCeph: context.FindProgram(config.IsNode ? "ceph-osd" : "ceph-mon") is not null
+        );
         var services = ServiceQuery(context, cancellationToken);
         PreflightFinding?[] findings =
         [

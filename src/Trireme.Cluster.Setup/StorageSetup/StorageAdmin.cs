@@ -6,6 +6,7 @@ using Trireme.Client;
 using Trireme.Cluster.Daemons;
 using Trireme.Cluster.Health;
 using Trireme.Cluster.Members;
+using Trireme.Cluster.Sides;
 
 namespace Trireme.Cluster.StorageSetup;
 
@@ -17,6 +18,9 @@ public sealed class StorageAdmin(IApiClient client, TimeProvider time, Action<st
 
     private static readonly TimeSpan s_agentTimeout = TimeSpan.FromSeconds(90);
     private static readonly TimeSpan s_resumeTimeout = TimeSpan.FromSeconds(30);
+
+    /// <summary>Whether the removal of a node that is down gives up writes which only it has.</summary>
+    public bool AcceptsDataLoss { get; set; }
 
     /// <summary>How long to wait for each step.</summary>
     public TimeSpan Timeout { get; init; } = DefaultTimeout;
@@ -30,11 +34,24 @@ public sealed class StorageAdmin(IApiClient client, TimeProvider time, Action<st
 
     private StorageWait AgentWait => new(time, say, AgentTimeout);
 
+    private LayoutAdmin Layouts => new(client, time, say, Timeout);
+
     private ReadinessWait Readiness => new(time, say, AgentTimeout);
 
     /// <summary>Enables storage. With a size, it also adds a file on each suitable node that has no disk.</summary>
     public Task EnableAsync(long? fileBytes, bool force, CancellationToken cancellationToken) =>
-        Wait.RetryAsync(() => EnableOnceAsync(fileBytes, force, cancellationToken), cancellationToken);
+        EnableAsync(fileBytes, force, new(), cancellationToken);
+
+    /// <summary>The same with a layout, which it also gives to storage that is already enabled.</summary>
+    public Task EnableAsync(long? fileBytes, bool force, LayoutWish wish, CancellationToken cancellationToken) =>
+        Wait.RetryAsync(() => EnableOnceAsync(fileBytes, force, wish, cancellationToken), cancellationToken);
+
+    /// <summary>What the layout needs, such as "disks on three nodes".</summary>
+    public async Task<string> RequirementAsync(CancellationToken cancellationToken) =>
+        (await LayoutAsync(cancellationToken)).Requirement;
+
+    internal async Task<StorageLayout> LayoutAsync(CancellationToken cancellationToken) =>
+        StorageLayout.Of((await StorageRecords.ReadAsync(client, cancellationToken))?.Copies);
 
     /// <summary>Adds the disk that <paramref name="describe"/> puts in the request, and waits until it is up.</summary>
     public async Task AddAsync(
@@ -52,11 +69,16 @@ public sealed class StorageAdmin(IApiClient client, TimeProvider time, Action<st
             throw new PhaseException($"Cannot add a disk: {obstacle}");
         }
 
+        if (await Readiness.ReadAsync(stop => Layouts.LacksZoneAsync(found, nodes, stop), cancellationToken))
+        {
+            throw new PhaseException($"Cannot add a disk: {node} has no zone, so its side is unknown");
+        }
+
         var request = await RequestAsync(node, describe, cancellationToken);
         await Wait.UntilAsync(() => PendingDiskAsync(request, cancellationToken), cancellationToken);
     }
 
-    /// <summary>Waits for three copies, three monitors and the StorageClass.</summary>
+    /// <summary>Waits for all copies, three monitors and the StorageClass.</summary>
     public Task WaitUntilHealthyAsync(CancellationToken cancellationToken) =>
         Wait.UntilAsync(() => PendingHealthAsync(cancellationToken), cancellationToken);
 
@@ -71,12 +93,30 @@ public sealed class StorageAdmin(IApiClient client, TimeProvider time, Action<st
             throw new PhaseException($"Node {node} is not part of replicated storage: see 'trireme storage status'");
         }
 
-        var removal = RemovalOf(node, found) with { Force = force, Disk = disk is null ? null : DiskOf(found, disk) };
+        var witness = found is null
+            ? (await WitnessRecords.ReadAsync(client, [], cancellationToken)).Find(other => other.Name == node)
+            : null;
+        var removal = (witness?.Report is { } report ? new(node, report.MachineId) : RemovalOf(node, found)) with
+        {
+            Force = force,
+            AcceptsDataLoss = AcceptsDataLoss,
+            Disk = disk is null ? null : DiskOf(found, disk),
+        };
         await StorageRecords.UpdateAsync(client, settings => settings.With(removal), cancellationToken);
 
         // Lost monitors are only given up together, so each of these requests has to stay.
-        var isDeclaredLost = force && disk is null && !IsRunningCeph(found);
-        if (isDeclaredLost && health.State is StorageState.Unknown or StorageState.Unavailable)
+        var isDeclaredLost = force && disk is null && !IsRunningCeph(found) && witness?.IsReady != true;
+        var isStale = health.Problems.Contains(StorageReport.StaleProblem);
+        if (isDeclaredLost && isStale && !AcceptsDataLoss)
+        {
+            say($"{node} may have the newest writes. Volumes wait for it, unless you add --accept-data-loss");
+        }
+
+        if (
+            isDeclaredLost
+            && !(isStale && AcceptsDataLoss)
+            && health.State is StorageState.Unknown or StorageState.Unavailable
+        )
         {
             say($"{node} is recorded as lost. Do the same for other lost nodes, then see 'trireme storage status'");
             return false;
@@ -141,10 +181,20 @@ public sealed class StorageAdmin(IApiClient client, TimeProvider time, Action<st
         var report = await ReportAsync(cancellationToken);
         var nodes = await MachinesAsync(cancellationToken);
         var settings = await StorageRecords.ReadAsync(client, cancellationToken) ?? StorageSettings.Empty;
+        var peers = nodes.ConvertAll(StorageNode.Of);
+        var witnesses = StorageLayout.Of(settings.Copies).HasSides
+            ? await WitnessRecords.ReadAsync(client, peers, cancellationToken)
+            : [];
         string?[] warnings =
         [
             .. report.Warnings,
             settings.Message,
+            report.Problems.Contains(StorageReport.StaleProblem)
+                ? "start the machines whose disks are down. If one is lost for good, "
+                    + "'trireme storage remove NODE --force --accept-data-loss' continues with older data"
+                : null,
+            .. witnesses.Select(witness => LayoutAdmin.ObstacleOf(witness, peers)),
+            .. witnesses.Select(witness => witness.Report?.Error is { } error ? $"{witness.Name}: {error}" : null),
             .. settings.Disks.Select(disk => $"adding a disk on {disk.Node}"),
             .. settings
                 .Removals.Where(removal => !removal.IsDone)
@@ -200,10 +250,19 @@ public sealed class StorageAdmin(IApiClient client, TimeProvider time, Action<st
             : throw new PhaseException($"'{name}' does not identify a disk of this node: see 'trireme storage status'");
     }
 
-    private async Task EnableOnceAsync(long? fileBytes, bool force, CancellationToken cancellationToken)
+    private async Task EnableOnceAsync(
+        long? fileBytes,
+        bool force,
+        LayoutWish wish,
+        CancellationToken cancellationToken
+    )
     {
-        var nodes = await PreflightAsync(force, cancellationToken);
-        var settings = await StorageRecords.UpdateAsync(client, current => current, cancellationToken);
+        var (nodes, layout, isNew) = await PreflightAsync(force, wish, cancellationToken);
+        var settings = await StorageRecords.UpdateAsync(
+            client,
+            current => isNew && layout.HasSides ? current with { Copies = layout.Copies } : current,
+            cancellationToken
+        );
         if (await ReportAsync(cancellationToken) is { Error: not null, Monitors: { Count: > 0 } monitors })
         {
             say(
@@ -217,11 +276,32 @@ public sealed class StorageAdmin(IApiClient client, TimeProvider time, Action<st
             await Wait.UntilAsync(() => PendingClientAsync(node, cancellationToken), cancellationToken);
         }
 
-        if (fileBytes is not { } bytes)
+        if (fileBytes is { } bytes)
         {
-            return;
+            await AddFilesAsync(nodes, bytes, settings, cancellationToken);
         }
 
+        var changesLayout = wish.Copies is not null && layout != await LayoutAsync(cancellationToken);
+        if (changesLayout)
+        {
+            var machines = await MachinesAsync(cancellationToken);
+            await Layouts.ChangeAsync(layout, () => ReportAsync(cancellationToken), machines, cancellationToken);
+        }
+
+        var hasData = changesLayout && (await ReportAsync(cancellationToken)).CopySets.Count > 0;
+        if (fileBytes is not null || hasData)
+        {
+            await WaitUntilHealthyAsync(cancellationToken);
+        }
+    }
+
+    private async Task AddFilesAsync(
+        List<string> nodes,
+        long bytes,
+        StorageSettings settings,
+        CancellationToken cancellationToken
+    )
+    {
         List<DiskRequest> requests = [];
         foreach (var node in nodes)
         {
@@ -237,19 +317,25 @@ public sealed class StorageAdmin(IApiClient client, TimeProvider time, Action<st
         {
             await Wait.UntilAsync(() => PendingDiskAsync(request, cancellationToken), cancellationToken);
         }
-
-        await WaitUntilHealthyAsync(cancellationToken);
     }
 
-    /// <returns>The nodes that can take a disk.</returns>
-    private async Task<List<string>> PreflightAsync(bool force, CancellationToken cancellationToken)
+    /// <returns>The nodes that can take a disk, the layout, and whether storage is not enabled yet.</returns>
+    private async Task<(List<string> Nodes, StorageLayout Layout, bool IsNew)> PreflightAsync(
+        bool force,
+        LayoutWish wish,
+        CancellationToken cancellationToken
+    )
     {
         var nodes = await MachinesAsync(cancellationToken);
-        var asked = nodes.Count < StoragePreflight.MinimumNodes ? [] : nodes.ConvertAll(node => node.Metadata.Name!);
+        var isNew = await StorageHealth.ReadAsync(client, time, cancellationToken) is null;
+        var existing = await LayoutAsync(cancellationToken);
+        var hosts = LayoutAdmin.HostsOf(nodes, wish);
+        var usual = isNew ? StorageLayout.Choose(hosts, hasWitness: true) : existing;
+        var layout = wish.Copies is null ? usual : StorageLayout.Of(wish.Copies);
+        var asked = nodes.Count < layout.Domains ? [] : nodes.ConvertAll(node => node.Metadata.Name!);
         await Task.WhenAll(asked.Select(node => StorageRecords.SetAgentAsync(client, node, true, cancellationToken)));
 
         // Once monitors run, they report a skew themselves.
-        var isNew = await StorageHealth.ReadAsync(client, time, cancellationToken) is null;
         var running = nodes.Where(node => isNew && node.IsReady()).Select(node => node.Metadata.Name!);
         var skew = await new NodeClocks(client, time).FindSkewAsync([.. running], AgentTimeout, cancellationToken);
         await AgentWait.TryUntilAsync(
@@ -257,13 +343,27 @@ public sealed class StorageAdmin(IApiClient client, TimeProvider time, Action<st
             {
                 nodes = await MachinesAsync(cancellationToken);
                 var ready = nodes.FindAll(node => node.IsReady());
-                var isComplete = ready.Count >= StoragePreflight.MinimumNodes && ready.TrueForAll(HasAgent);
+                var isComplete = ready.Count >= layout.Domains && ready.TrueForAll(HasAgent);
                 return isComplete || asked.Count == 0 ? null : "not all nodes have reported yet";
             },
             cancellationToken
         );
 
-        var preflight = StoragePreflight.Of(nodes, force, time.GetUtcNow());
+        var needsWitness = asked.Count > 0 && layout.HasSides && !existing.HasSides;
+        var isOptional = wish.Copies is null && hosts.Count >= StorageLayout.Default.Domains;
+        var noWitness = needsWitness
+            ? await Layouts.FindWitnessObstacleAsync(nodes, isOptional, cancellationToken)
+            : null;
+        var fallsBack = noWitness is not null && isOptional;
+        layout = fallsBack ? StorageLayout.Default : layout;
+        var preflight = StoragePreflight.Of(nodes, force, time.GetUtcNow(), layout);
+        if (noWitness is not null)
+        {
+            (fallsBack ? preflight.Warnings : preflight.Errors).Add(
+                $"volumes survive the loss of either side only with a witness, and {noWitness}"
+            );
+        }
+
         if (skew is not null)
         {
             (force ? preflight.Warnings : preflight.Errors).Add(skew.Message);
@@ -272,12 +372,13 @@ public sealed class StorageAdmin(IApiClient client, TimeProvider time, Action<st
         preflight.Warnings.ForEach(warning => say($"Warning: {warning}"));
         if (preflight.Errors.Count == 0)
         {
-            return
-            [
-                .. nodes
-                    .Where(node => StoragePreflight.ObstacleOf(node, nodes, force) is null)
-                    .Select(node => node.Metadata.Name!),
-            ];
+            if (needsWitness && layout.HasSides)
+            {
+                say($"Volumes get {layout.Describe(hosts)}");
+            }
+
+            var suitable = nodes.Where(node => StoragePreflight.ObstacleOf(node, nodes, force) is null);
+            return ([.. suitable.Select(node => node.Metadata.Name!)], layout, isNew);
         }
 
         if (await StorageHealth.ReadAsync(client, time, cancellationToken) is null)
@@ -285,6 +386,7 @@ public sealed class StorageAdmin(IApiClient client, TimeProvider time, Action<st
             await Task.WhenAll(
                 asked.Select(node => StorageRecords.SetAgentAsync(client, node, false, cancellationToken))
             );
+            await WitnessRecords.DeleteAsync(client, cancellationToken);
         }
 
         throw new PhaseException($"Cannot enable replicated storage: {string.Join("; ", preflight.Errors)}");
@@ -341,9 +443,16 @@ public sealed class StorageAdmin(IApiClient client, TimeProvider time, Action<st
             return $"{StorageReport.DamageProblem}: see 'trireme storage status'";
         }
 
+        if (report is { State: StorageState.Degraded, Problems: [var problem, ..] })
+        {
+            return problem;
+        }
+
         if (report is not { State: StorageState.Healthy, MonitorsCanLose: > 0 })
         {
-            return "Ceph does not have three copies and three monitors yet";
+            return report is { Error: null, CopySets.Count: 0 }
+                ? $"Ceph has no pool yet, which needs {await RequirementAsync(cancellationToken)}"
+                : "Ceph does not have all copies and three monitors yet";
         }
 
         var storageClass = await client.FindAsync<StorageClass>(

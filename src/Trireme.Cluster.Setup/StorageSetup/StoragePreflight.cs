@@ -9,7 +9,6 @@ namespace Trireme.Cluster.StorageSetup;
 /// <summary>Whether a cluster's nodes can run replicated storage.</summary>
 internal sealed record StoragePreflight(List<string> Errors, List<string> Warnings)
 {
-    public const int MinimumNodes = 3;
     public const long MinimumMemory = 3L << 30;
 
     private const int OldestRelease = 16;
@@ -25,20 +24,20 @@ internal sealed record StoragePreflight(List<string> Errors, List<string> Warnin
         [21] = new(2028, 6, 1),
     };
 
-    public static StoragePreflight Of(IReadOnlyList<Node> nodes, bool force, DateTimeOffset now)
+    public static StoragePreflight Of(IReadOnlyList<Node> nodes, bool force, DateTimeOffset now, StorageLayout layout)
     {
         var ready = nodes.Where(node => node.IsReady()).ToList();
-        if (ready.Count < MinimumNodes)
+        if (ready.Count < layout.Domains)
         {
             var error =
-                $"three copies need three Ready nodes, and this cluster has {ready.Count}: join more machines "
-                + "(a witness does not count), or use nfs volumes";
+                $"it needs three Ready nodes, or two servers and a witness, and this cluster has {ready.Count}: "
+                + "join more machines, or use nfs volumes";
             return new([error], []);
         }
 
         var result = new StoragePreflight([], [.. SupportWarnings(nodes, now)]);
         result.Warnings.AddRange(nodes.Select(MountWarningOf).OfType<string>());
-        var isPossible = ready.Count(node => ObstacleOf(node, nodes, force) is null) >= MinimumNodes;
+        var isPossible = ready.Count(node => ObstacleOf(node, nodes, force) is null) >= layout.Domains;
         foreach (var node in nodes)
         {
             if (ObstacleOf(node, nodes, force) is { } obstacle)

@@ -1,3 +1,4 @@
+using System.Net;
 using Microsoft.Extensions.Logging;
 using Trireme.Api;
 using Trireme.Ceph;
@@ -8,7 +9,9 @@ using Trireme.Cluster.Daemons;
 using Trireme.Cluster.Disruptions;
 using Trireme.Cluster.Links;
 using Trireme.Cluster.Members;
+using Trireme.Cluster.Membership;
 using Trireme.Cluster.Pki;
+using Trireme.Cluster.Sides;
 using Trireme.Component.Fencing;
 using Trireme.Component.Kernel;
 using Trireme.Component.Lifetime;
@@ -31,6 +34,8 @@ public sealed class StorageAgentHost(
     private static readonly TimeSpan s_busyInterval = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan s_idleInterval = TimeSpan.FromSeconds(4);
     private static readonly TimeSpan s_busyDuration = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan s_witnessInterval = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan s_noWitnessInterval = TimeSpan.FromSeconds(20);
 
     private readonly CephDirectory _ceph = new(directory);
     private readonly ILogger _logger = loggers.CreateLogger("Storage");
@@ -126,9 +131,48 @@ public sealed class StorageAgentHost(
             stop => Loops.RunTogetherAsync(stop, leader.WatchAsync, token => RepeatAsync(leader.RoundAsync, token)),
             cancellationToken
         );
-        await Task.WhenAll(
-            LeaderParts.Select(part => KeepAsync(part, client, ceph, cancellationToken)).Append(membership)
-        );
+        var witnesses = _loops.KeepAsync("witnesses", stop => RelayWitnessesAsync(client, stop), cancellationToken);
+        await Task.WhenAll([
+            .. LeaderParts.Select(part => KeepAsync(part, client, ceph, cancellationToken)),
+            membership,
+            witnesses,
+        ]);
+    }
+
+    private async Task RelayWitnessesAsync(IApiClient client, CancellationToken cancellationToken)
+    {
+        while (true)
+        {
+            try
+            {
+                if (config.ExternalEtcd.IsUsed)
+                {
+                    await WitnessRecords.WriteAsync(client, [], cancellationToken);
+                    await Task.Delay(Timeout.InfiniteTimeSpan, time, cancellationToken);
+                }
+
+                // After a failure it is opened again, with the current certificates.
+                await using var etcd = EtcdMembers.OpenStore(directory, config.AdvertiseAddress, time);
+                var relay = new WitnessRelay(client, new(etcd), ReadMembers, config.AdvertiseAddress, time);
+                while (true)
+                {
+                    var hasWitness = await relay.RoundAsync(cancellationToken);
+                    await Polling.NextAsync(
+                        hasWitness ? s_witnessInterval : s_noWitnessInterval,
+                        time,
+                        cancellationToken
+                    );
+                }
+            }
+            catch (Exception e) when (ExpectedFailure.Is(e))
+            {
+                _logger.LogDebug("Failed to relay the witnesses' reports: {Error}", e.Message);
+                await Polling.NextAsync(s_witnessInterval, time, cancellationToken);
+            }
+        }
+
+        IEnumerable<IPAddress> ReadMembers() =>
+            KnownEndpoints.Load(directory).EtcdServers.Select(url => IPAddress.Parse(new Uri(url).IdnHost));
     }
 
     private async Task<string?> ThroughGateAsync(

@@ -9,6 +9,7 @@ public sealed partial class SupervisorHost
         var node = _config.IsNode;
         var server = _config.IsServer;
         var etcd = _config.HoldsStore;
+        var witness = _config.Role == MachineRole.Witness;
         return
         [
             new("control socket", Everywhere, ServeControlSocketAsync),
@@ -32,7 +33,10 @@ public sealed partial class SupervisorHost
             new("certificate watch", node, WatchCertificatesAsync),
             new("Node report", node, ReportAsync),
             new("component watch", node, stop => WithEventsAsync(WatchComponentsAsync, stop)),
-            new("storage components", node, SuperviseStorageAsync),
+            new("storage components", Everywhere, SuperviseStorageAsync),
+            new("split watch", node, WatchForSplitsAsync),
+            new("split arbiter", witness, SettleSplitsAsync),
+            new("witness monitor", witness, KeepWitnessMonitorAsync),
             new("etcd member watch", etcd, _members.RunAsync),
             new("disruption gate sync", etcd, SyncAutomationAsync),
             new("pause relay", node, RelayPauseAsync),

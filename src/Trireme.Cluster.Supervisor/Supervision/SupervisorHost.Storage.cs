@@ -49,13 +49,14 @@ public sealed partial class SupervisorHost
             },
         };
 
+    private Task AwaitStorageAsync(CancellationToken cancellationToken) =>
+        CephComponents.Names(_directory).Count == 0
+            ? _storageRequested.Task.WaitAsync(cancellationToken)
+            : Task.CompletedTask;
+
     private async Task SuperviseStorageAsync(CancellationToken cancellationToken)
     {
-        if (CephComponents.Names(_directory).Count == 0)
-        {
-            await _storageRequested.Task.WaitAsync(cancellationToken);
-        }
-
+        await AwaitStorageAsync(cancellationToken);
         long? reserved = null;
         long? changedAt = null;
         using var clocks = new MonitorClockWatch(new(_directory), _config.Name, SystemClock, _logger);
@@ -110,7 +111,7 @@ public sealed partial class SupervisorHost
                 .Enabled(ceph)
                 .FindAll(d => !(_isMonitorHeld && d.Type == CephDaemon.Monitor))
                 .ConvertAll(d => CephComponents.Spec(d, ceph, _config.AdvertiseAddress));
-            if (_nodeWantsStorageAgent || specs.Count > 0 || File.Exists(ceph.Cluster))
+            if (_config.IsNode && (_nodeWantsStorageAgent || specs.Count > 0 || File.Exists(ceph.Cluster)))
             {
                 specs.Add(CephComponents.AgentSpec(_directory, _config, _programs.Trireme));
             }

@@ -22,24 +22,25 @@ public sealed class VerdictFile(string path, TimeProvider time)
             var isDue = time.GetElapsedTime(readAt) >= s_cacheTime;
             if (isDue && Interlocked.CompareExchange(ref _readAt, time.GetTimestamp(), readAt) == readAt)
             {
-                _current = Read();
+                _current = ReadText() is { } text ? AddressVerdicts.Parse(text) : AddressVerdicts.None;
             }
 
             return _current;
         }
     }
 
-    private AddressVerdicts Read()
+    /// <summary>Null if the file is missing, unreadable or expired.</summary>
+    internal string? ReadText()
     {
         try
         {
             var file = new FileInfo(path);
             var isFresh = file.Exists && (time.GetUtcNow().UtcDateTime - file.LastWriteTimeUtc).Duration() < s_expiry;
-            return isFresh ? AddressVerdicts.Parse(File.ReadAllText(path)) : AddressVerdicts.None;
+            return isFresh ? File.ReadAllText(path) : null;
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            return AddressVerdicts.None;
+            return null;
         }
     }
 }

@@ -176,6 +176,15 @@ public static partial class ActionTable
                 IsGated = true,
                 Journal = ["Storage"],
             },
+            new("Cut one of two sides off", "guides/two-sides.md#when-the-sides-lose-each-other")
+            {
+                Evidence = "The servers of both sides reach the witness, and no machine of the other side",
+                Check = "If the winner forms no quorum or lacks current data for 20 s, the sides swap",
+                WayBack = "It ends when the link works or the winner fails; its rules expire after 10 s",
+                Deadline = "30 s after the link is back, and up to 8 minutes after relapses",
+                StopsInPause = true,
+                Journal = ["ChooseSide"],
+            },
             new("Restart a Ceph daemon", "decisions/ceph-membership.md")
             {
                 Evidence = "Its binary was replaced, Ceph is healthy, and no storage node is cordoned",
@@ -188,7 +197,7 @@ public static partial class ActionTable
             },
             new("Purge an OSD", "decisions/ceph-membership.md")
             {
-                Evidence = "Its machine no longer has it, and all data has three copies elsewhere",
+                Evidence = "Its machine no longer has it, and all data has all its copies elsewhere",
                 Check = "Health report",
                 WayBack = "Add a disk",
                 Deadline = GateDeadline,
@@ -367,7 +376,8 @@ public static partial class ActionTable
             {
                 Evidence = "Something more important needs their disk space; logs go only if that prevents an eviction",
                 Check = "The disk is measured after each deletion",
-                WayBack = "Images are pulled and copied again; none for logs",
+                WayBack =
+                    "Images are pulled and copied again; none for logs, or for an imported image that a newer import has replaced",
                 Deadline = NoWait,
                 StopsInPause = false,
             },

@@ -39,7 +39,13 @@ internal sealed class FailureEvidence
     private TimeSpan _outageCheckedAt;
 
     /// <summary>Adds a node, or replaces what it reports.</summary>
-    public void Observe(string name, bool isServer, IReadOnlyList<string> unreachable, TimeSpan now)
+    public void Observe(
+        string name,
+        bool isServer,
+        IReadOnlyList<string> unreachable,
+        TimeSpan now,
+        string? side = null
+    )
     {
         if (!_nodes.TryGetValue(name, out var node))
         {
@@ -60,6 +66,7 @@ internal sealed class FailureEvidence
         }
 
         node.IsServer = isServer;
+        node.Side = side;
         node.Unreachable = unreachable;
     }
 
@@ -128,7 +135,7 @@ internal sealed class FailureEvidence
             return null;
         }
 
-        if (IsMinority(_nodes.Values.Count(Survived)))
+        if (IsMinority(Survived))
         {
             return null;
         }
@@ -139,7 +146,10 @@ internal sealed class FailureEvidence
             .Order(StringComparer.Ordinal)
             .ToList();
         var hasServer = reporters.Exists(reporter => _nodes[reporter].IsServer);
-        return PeerReports.AreEnough(reporters.Count, hasServer, _nodes.Count)
+        var isDecided = reporters.Exists(reporter =>
+            PeerReports.IsDecisive(_nodes[reporter].IsServer, _nodes[reporter].Side, node.Side)
+        );
+        return isDecided || PeerReports.AreEnough(reporters.Count, hasServer, _nodes.Count)
             ? new NodeFailure(reporters, now - heardAt)
             : null;
 
@@ -173,7 +183,13 @@ internal sealed class FailureEvidence
 
     public bool IsConfirmed(string name) => _nodes.GetValueOrDefault(name)?.IsConfirmed == true;
 
-    private bool IsMinority(int count) => count * 2 < _nodes.Count;
+    // With a witness, the smaller of two sides continues alone too.
+    private bool IsMinority(Func<Peer, bool> isAlive) =>
+        _nodes.Values.Count(isAlive) * 2 < _nodes.Count
+        && !_nodes
+            .Values.Where(node => node.Side is not null)
+            .GroupBy(node => node.Side)
+            .Any(side => side.Any(node => node.IsServer && isAlive(node)) && side.Count(isAlive) * 2 >= side.Count());
 
     // An outage of the control plane, of this process or of most nodes looks the same: few heartbeats arrive.
     // Nodes return from it at different speeds, so each must be heard again before its silence counts.
@@ -185,7 +201,7 @@ internal sealed class FailureEvidence
         }
 
         _outageCheckedAt = now;
-        if (IsMinority(_nodes.Values.Count(node => node.WasHeardWithin(s_outage, now))))
+        if (IsMinority(node => node.WasHeardWithin(s_outage, now)))
         {
             foreach (var node in _nodes.Values.Where(node => !node.WasHeardWithin(s_overdue, now)))
             {
@@ -208,6 +224,8 @@ internal sealed class FailureEvidence
     private sealed class Peer
     {
         public bool IsServer { get; set; }
+
+        public string? Side { get; set; }
 
         public IReadOnlyList<string> Unreachable { get; set; } = [];
 

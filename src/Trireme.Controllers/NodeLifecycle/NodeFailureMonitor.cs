@@ -117,7 +117,7 @@ internal sealed class NodeFailureMonitor
             }
 
             _statusHeartbeats[name] = StatusHeartbeat(node);
-            _evidence.Observe(name, isServer, PeerReports.Of(node.Metadata), Now);
+            _evidence.Observe(name, isServer, PeerReports.Of(node.Metadata), Now, PeerReports.SideOf(node.Metadata));
             if (postedStatus)
             {
                 _evidence.Heartbeat(name, Now);

@@ -143,10 +143,13 @@ internal sealed class VolumeFailover(ControllerContext context, NodeDisruption d
             .List()
             .Where(peer => peer.Readiness() != "Unknown" && PeerReports.Of(peer.Metadata).Contains(node.Metadata.Name))
             .ToList();
-        var hasServer = reporters.Exists(peer =>
-            peer.Metadata.Labels?.ContainsKey(WellKnownLabels.ControlPlane) == true
-        );
-        return PeerReports.AreEnough(reporters.Count, hasServer, _nodes.Count);
+        var side = PeerReports.SideOf(node.Metadata);
+        return PeerReports.AreEnough(reporters.Count, reporters.Exists(IsServer), _nodes.Count)
+            || reporters.Exists(peer =>
+                PeerReports.IsDecisive(IsServer(peer), PeerReports.SideOf(peer.Metadata), side)
+            );
+
+        static bool IsServer(Node peer) => peer.Metadata.Labels?.ContainsKey(WellKnownLabels.ControlPlane) == true;
     }
 
     private bool IsBroken(Node node) => disruption.IsBroken(node) && !context.Options.IsAutomationPaused();

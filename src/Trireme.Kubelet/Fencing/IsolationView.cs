@@ -2,6 +2,7 @@ using System.Net;
 using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Meta.V1;
+using Trireme.Component.Reachability;
 
 namespace Trireme.Kubelet.Fencing;
 
@@ -29,6 +30,9 @@ internal sealed class IsolationView
 
     public required Func<IReadOnlyList<IPAddress>> CephMonitors { get; init; }
 
+    /// <summary>With two sides, this tells of the witness, which the failure detector does not probe.</summary>
+    public Func<SideStanding> Standing { get; init; } = () => SideStanding.Connected;
+
     /// <summary>Whether a failed disk or container runtime keeps pods from being stopped in the usual way.</summary>
     public required Func<bool> CannotStopPods { get; init; }
 
@@ -41,6 +45,6 @@ internal sealed class IsolationView
     {
         var unreachable = UnreachableHosts().ToHashSet();
         var monitors = unreachable.Count == 0 ? [] : CephMonitors();
-        return 2 * monitors.Count(unreachable.Contains) > monitors.Count;
+        return 2 * monitors.Count(unreachable.Contains) > monitors.Count || Standing() != SideStanding.Connected;
     }
 }

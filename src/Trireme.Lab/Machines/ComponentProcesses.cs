@@ -27,7 +27,9 @@ public static class ComponentProcesses
 
     /// <summary><see cref="Names"/>, and the components of replicated storage that a machine has.</summary>
     internal static IReadOnlyList<string> NamesOn(MachineDirectory directory) =>
-        File.Exists(directory.PidFileOf(CephComponents.Agent)) ? [.. Names, .. CephComponents.Names(directory)] : Names;
+        File.Exists(directory.PidFileOf(CephComponents.Agent))
+            ? [.. Names, .. CephComponents.Names(directory)]
+            : [.. Names, .. CephComponents.Names(directory).Where(name => File.Exists(directory.PidFileOf(name)))];
 
     /// <summary>Name of a signal as <c>kill</c> takes it.</summary>
     internal static string NameOf(ComponentSignal signal) => signal switch

@@ -40,17 +40,28 @@ internal static class StorageCommand
     {
         var size = SizeFlag("Also add a file of this size, such as 50Gi, on each node without a disk");
         var force = MemoryFlag();
+        var copies = new Option<int?>("--copies")
+        {
+            Description = "3 on three nodes, or 2 or 4 on two sides with a witness; also changes enabled storage",
+        }.AcceptOnlyFromAmong("2", "3", "4");
         var command = new Command("enable", "Check the nodes, start Ceph and create the StorageClass 'replicated'")
         {
             size,
             force,
+            copies,
         };
         return Changes(command, async (admin, parsed, cancellationToken) =>
         {
-            await admin.EnableAsync(parsed.GetValue(size), parsed.GetValue(force), cancellationToken);
+            await admin.EnableAsync(
+                parsed.GetValue(size),
+                parsed.GetValue(force),
+                new(parsed.GetValue(copies)),
+                cancellationToken
+            );
+            var requirement = await admin.RequirementAsync(cancellationToken);
             Console.WriteLine(
                 (await admin.ReportAsync(cancellationToken)).Disks.Count == 0
-                    ? "Replicated storage is enabled. Add a disk on three or more nodes with 'trireme storage add'."
+                    ? $"Replicated storage is enabled. Add {requirement} with 'trireme storage add'."
                     : $"Replicated storage is enabled. Use 'storageClassName: {ReplicatedStorage.StorageClass}'."
             );
         });
@@ -124,13 +135,18 @@ internal static class StorageCommand
             Description = "Its path or osd.N; by default all disks and the monitor",
             Arity = ArgumentArity.ZeroOrOne,
         };
-        var force = new Option<bool>("--force") { Description = "Accept two copies if no node can take the third" };
+        var force = new Option<bool>("--force") { Description = "Accept fewer copies if no node can take this one's" };
+        var loss = new Option<bool>("--accept-data-loss")
+        {
+            Description = "With --force: if the newest writes are only on this lost node, continue without them",
+        };
         var cancel = new Option<bool>("--cancel") { Description = "Cancel the node's unfinished removals" };
         var command = new Command("remove", "Move the data off a disk or a node, then remove it from storage")
         {
             node,
             disk,
             force,
+            loss,
             cancel,
         };
         return Changes(
@@ -145,12 +161,20 @@ internal static class StorageCommand
                     return;
                 }
 
+                admin.AcceptsDataLoss = parsed.GetValue(loss);
                 if (await admin.RemoveAsync(name, parsed.GetValue(disk), parsed.GetValue(force), cancellationToken))
                 {
                     StorageText.Say($"Removed {parsed.GetValue(disk) ?? name} from replicated storage");
                 }
             },
-            parsed => ValidateNode(parsed.GetRequiredValue(node))
+            parsed =>
+            {
+                ValidateNode(parsed.GetRequiredValue(node));
+                if (parsed.GetValue(loss) && !parsed.GetValue(force))
+                {
+                    throw new UsageException("--accept-data-loss needs --force");
+                }
+            }
         );
     }
 

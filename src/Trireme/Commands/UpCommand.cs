@@ -92,9 +92,9 @@ internal static class UpCommand
 
         var store = LabStore.Default(time);
         var spec = store.Find(name);
-        if (storage && asked.File is { } small && small.Servers + small.Workers < 3)
+        if (storage && asked.File is { } small && small.Servers + small.Workers + (small.HasWitness ? 1 : 0) < 3)
         {
-            throw new UsageException("The file enables replicated storage, which needs three nodes");
+            throw new UsageException("The file enables replicated storage, which needs three nodes, or two servers and a witness");
         }
 
         if (disabled != BuiltIn.None && (spec?.Simulated ?? plan.Simulated))

@@ -185,6 +185,7 @@ internal static class NameTable
             "When and why its pods were last moved away",
             "concepts/node-health.md"
         ),
+        new("trireme.dev/side", "Node annotation", "Its side, if storage is on two", "guides/two-sides.md"),
         new("trireme.dev/cordoned-by-chaos", "Node annotation", "`trireme chaos` has cordoned it", "guides/chaos.md"),
         new(
             "trireme.dev/fenced-pods",

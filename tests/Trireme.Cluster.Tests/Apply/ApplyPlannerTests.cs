@@ -228,6 +228,28 @@ public partial class ApplyPlannerTests
         }
     }
 
+    [Theory]
+    [InlineData("{size: 9Gi}", "one copy on each of a and b")]
+    [InlineData("{size: 9Gi}, {size: 8Gi}", "two copies on each of a and b")]
+    public void Two_servers_and_a_witness_get_a_plan_with_the_space_and_the_risk(string disks, string layout)
+    {
+        string[] servers = [.. "ab".Select(name => $"{{name: {name}, role: server, ssh: {name}, disks: [{disks}]}}")];
+        var sections = FileCluster.Read("storage: {enabled: true}", string.Join(", ", servers)).Sections;
+        HostFacts[] hosts = [Blank("a"), Blank("b"), Blank("w", MachineRole.Witness)];
+        var facts = Facts([
+            .. hosts.Select(host =>
+                host with
+                {
+                    Machine = host.Machine with { KnowsSections = true, MissingWitnessPackages = ["ceph-mon"] },
+                }
+            ),
+        ]);
+        facts = facts with { File = facts.File with { Sections = sections } };
+
+        Assert.Contains(layout, ApplyPlanner.Plan(facts).Steps[^1].Description, StringComparison.Ordinal);
+        Assert.Equal(["ceph-mon"], facts.Hosts[^1].StoragePackages(facts.File));
+    }
+
     [Fact]
     public void A_cluster_of_an_older_release_keeps_its_sections_with_a_warning()
     {

@@ -38,6 +38,22 @@ public sealed class FailureEvidenceTests
         Assert.Equal(fails, cluster.Confirmed.Contains(0));
     }
 
+    [Theory]
+    [InlineData("small", true, true)]
+    [InlineData("small", false, false)]
+    [InlineData("large", true, false)]
+    [InlineData(null, true, false)]
+    public void A_server_alone_on_its_side_fails_the_larger_side_over(string? side, bool isServer, bool fails)
+    {
+        var cluster = new Timeline(4);
+        string[] large = ["0", "1", "2"];
+        Array.ForEach(large, node => cluster.Evidence.Observe(node, node == "0", [], cluster.Now, "large"));
+        cluster.Evidence.Observe("3", isServer, large, cluster.Now, side);
+        cluster.Run(60, silent: 3);
+
+        Assert.Equal(fails ? 3 : 0, cluster.Confirmed.Count);
+    }
+
     [Fact]
     public void The_report_of_a_silent_node_does_not_count()
     {

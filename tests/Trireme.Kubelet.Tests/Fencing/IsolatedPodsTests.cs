@@ -7,6 +7,7 @@ using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Meta.V1;
 using Trireme.Client.Events;
 using Trireme.Component.Checkpoints;
+using Trireme.Component.Reachability;
 using Trireme.Component.Resources;
 using Trireme.Kubelet.Cgroups;
 using Trireme.Kubelet.Fencing;
@@ -36,6 +37,7 @@ public sealed class IsolatedPodsTests : IEventRecorder, IAsyncDisposable
     private int _unreachable = 2;
     private bool _hasLostVolume;
     private bool _isBroken;
+    private SideStanding _standing;
 
     public IsolatedPodsTests()
     {
@@ -270,6 +272,21 @@ public sealed class IsolatedPodsTests : IEventRecorder, IAsyncDisposable
             }
         );
 
+    [Theory]
+    [InlineData(SideStanding.Connected, false)]
+    [InlineData(SideStanding.Alone, true)]
+    [InlineData(SideStanding.Excluded, true)]
+    public async Task Of_two_sides_only_the_one_without_the_witness_freezes_its_pods(SideStanding standing, bool isHeld)
+    {
+        var file = new SideFile(Path.Combine(_directory.Path, "side"), TimeProvider.System);
+        file.Write(standing);
+        (_unreachable, _standing) = (1, file.Current);
+
+        await PassAsync(7);
+
+        Assert.Equal(isHeld, IsHeld);
+    }
+
     private async Task CutOffAsync()
     {
         await PassAsync(6);
@@ -304,6 +321,7 @@ public sealed class IsolatedPodsTests : IEventRecorder, IAsyncDisposable
             Silence = () => _silence,
             UnreachableHosts = () => s_monitors.Take(_unreachable),
             CephMonitors = () => s_monitors,
+            Standing = () => _standing,
             CannotStopPods = () => _isBroken,
         };
         var isolated = new IsolatedPods(

@@ -167,13 +167,18 @@ public sealed class PlanningTests
     [InlineData("active+recovery_wait+degraded", "a1 b2", false)]
     [InlineData("stale+active+clean", "a1 b2", false)]
     public void Only_complete_copies_on_two_machines_count(string state, string osds, bool expected) =>
-        Assert.Equal(expected, new PlacementGroup(state.Split('+'), [0, 1, 2]).HasTwoCopiesOn(Osds(osds)));
+        Assert.Equal(
+            expected,
+            new PlacementGroup(state.Split('+'), [0, 1, 2]).IsServedBy(Osds(osds), StorageLayout.Default)
+        );
 
     [Fact]
     public void Large_machines_do_not_make_up_for_a_small_third_one()
     {
-        Assert.False(OsdRemover.Fits(100, [1000, 1000, 100]));
-        Assert.True(OsdRemover.Fits(100, [1000, 1000, 100, 100]));
+        Assert.False(StorageLayout.Default.Fits(100, DiskHost.Of(Osds("a b c")), SizeOf));
+        Assert.True(StorageLayout.Default.Fits(100, DiskHost.Of(Osds("a b c d")), SizeOf));
+
+        static long[] SizeOf(string host) => [host is "a" or "b" ? 1000 : 100];
     }
 
     [Theory]
@@ -186,7 +191,10 @@ public sealed class PlanningTests
         var osds = Osds("a b c a");
         JsonElement[] usage = [Usage(0, 1000, 1), Usage(1, 1000, 1), Usage(2, 1000, 1), Usage(3, newSize, reweight)];
 
-        Assert.Equal(isBlocked, OsdRemover.CheckRoom(new("a", ""), usage, osds, osds.Skip(1))?.IsBlocked);
+        Assert.Equal(
+            isBlocked,
+            OsdRemover.CheckRoom(new("a", ""), usage, osds, osds.Skip(1), StorageLayout.Default)?.IsBlocked
+        );
 
         static JsonElement Usage(int id, int size, int reweight) =>
             JsonElement.Parse($$"""{"id":{{id}},"kb":{{size}},"kb_used_data":{{size / 10}},"reweight":{{reweight}}}""");

@@ -102,6 +102,15 @@ public sealed class CephStateTests
     }
 
     [Fact]
+    public void Data_that_waits_for_newer_copies_says_so()
+    {
+        var report = Report("down", "0", "", "0", "01");
+
+        Assert.Equal(StorageState.Unavailable, report.State);
+        Assert.EndsWith("they may have newer writes", report.Summary, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void An_overflowed_estimate_counts_as_no_space() =>
         Assert.Equal(new StorageUsage(5, 0, 12, 90), Report("active+clean", "012", "", "012", "012").Usage);
 

@@ -1,0 +1,120 @@
+using System.Net;
+using Microsoft.Extensions.Logging;
+using Trireme.Cluster.Daemons;
+using Trireme.Component.Reachability;
+using Trireme.Primitives;
+
+namespace Trireme.Cluster.Sides;
+
+/// <summary>Tells the witness when this node loses the other side, and carries out its verdict. At rest it sends nothing.</summary>
+/// <remarks>During a verdict, both sides drop each other's traffic, so that a link which flaps disturbs the winner once.</remarks>
+internal sealed class SplitWatch(
+    CephDirectory directory,
+    string name,
+    Func<IEnumerable<IPAddress>> unreachablePeers,
+    TimeProvider time,
+    ILogger logger
+)
+{
+    private const int ProbedMachines = 5;
+    private static readonly TimeSpan s_restInterval = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(0.25);
+    private static readonly TimeSpan s_probeTimeout = TimeSpan.FromSeconds(0.4);
+    private static readonly TimeSpan s_answerLifetime = TimeSpan.FromSeconds(4);
+
+    private readonly SideFilter _filter = new(time);
+    private readonly SideFile _standing = new(SideFile.DefaultPath, time);
+    private SplitVerdict _verdict;
+    private long _answeredAt = time.GetTimestamp();
+
+    public async Task RunAsync(CancellationToken cancellationToken)
+    {
+        while (true)
+        {
+            var hasSides = File.Exists(directory.Sides);
+            if (_verdict != SplitVerdict.None || (hasSides && unreachablePeers().Any()))
+            {
+                await RoundAsync(cancellationToken);
+            }
+            else
+            {
+                Rest();
+            }
+
+            await Polling.NextAsync(hasSides ? s_interval : s_restInterval, time, cancellationToken);
+        }
+    }
+
+    private void Rest()
+    {
+        _answeredAt = time.GetTimestamp();
+        _standing.Write(SideStanding.Connected);
+    }
+
+    private async Task RoundAsync(CancellationToken cancellationToken)
+    {
+        var plan = SidePlan.Load(directory);
+        var own = plan?.Sides.FirstOrDefault(side => side.Has(name));
+        if (plan?.Witness is null || own is null)
+        {
+            await FollowAsync(SplitVerdict.None, [], cancellationToken);
+            Rest();
+            return;
+        }
+
+        var other = plan.OtherThan(own.Name);
+        var servers = other.Machines.Where(machine => machine.IsServer).Select(AddressOf);
+        if (_verdict == SplitVerdict.None && servers.Except(unreachablePeers()).Any())
+        {
+            Rest();
+            return;
+        }
+
+        var isCutOff = !await ReachesAsync(other);
+        var address = AddressOf(own.Machines.First(machine => machine.Name == name));
+        var witness = new IPEndPoint(IPAddress.Parse(plan.Witness), SideExchange.Port);
+        var report = isCutOff ? SplitReport.CutOff : SplitReport.ReachesOtherSide;
+        var answer = await SideExchange.AskAsync(address, witness, plan.Key, report, time);
+        _answeredAt = answer is null ? _answeredAt : time.GetTimestamp();
+        var isWitnessSilent = time.GetElapsedTime(_answeredAt) > s_answerLifetime;
+        var verdict = answer ?? (isWitnessSilent ? SplitVerdict.None : _verdict);
+        await FollowAsync(verdict, other.Addresses(), cancellationToken);
+        _standing.Write(
+            verdict switch
+            {
+                SplitVerdict.Lost => SideStanding.Excluded,
+                _ when isWitnessSilent && isCutOff => SideStanding.Alone,
+                _ => SideStanding.Connected,
+            }
+        );
+    }
+
+    private static IPAddress AddressOf(SideMachine machine) => IPAddress.Parse(machine.Address);
+
+    // The failure detector cannot tell: its verdicts outlast a fault, and the filter drops its probes.
+    private async Task<bool> ReachesAsync(Side side)
+    {
+        var probes =
+            from machine in side.Machines.OrderByDescending(machine => machine.IsServer).Take(ProbedMachines)
+            from port in SideFilter.ProbePorts
+            select SideExchange.IsReachableAsync(new(AddressOf(machine), port), s_probeTimeout, time);
+        return (await Task.WhenAll(probes)).Contains(true);
+    }
+
+    private async Task FollowAsync(SplitVerdict verdict, List<IPAddress> others, CancellationToken cancellationToken)
+    {
+        await _filter.DropAsync(verdict == SplitVerdict.None ? [] : others, cancellationToken);
+        if (verdict != _verdict)
+        {
+            var news = verdict switch
+            {
+                SplitVerdict.Won => "lets this side continue, and has cut the other off",
+                SplitVerdict.Lost => "has cut this side off, because the sides lost each other",
+                _ => "cuts neither side off",
+            };
+            logger.LogWarning("The witness {News}", news);
+        }
+
+        _verdict = verdict;
+    }
+}

@@ -1,0 +1,139 @@
+using Trireme.Api.Models.Core.V1;
+using Trireme.Api.Volumes;
+using Trireme.Client;
+using Trireme.Cluster.Members;
+using Trireme.Cluster.Sides;
+
+namespace Trireme.Cluster.StorageSetup;
+
+/// <summary>What an operator has said about the layout of storage.</summary>
+/// <param name="Copies">2, 3 or 4. Null keeps an existing layout, and lets the machines decide on a new one.</param>
+public sealed record LayoutWish(int? Copies = null)
+{
+    /// <summary>How many disks each node will get; by default one.</summary>
+    public IReadOnlyDictionary<string, int>? Disks { get; init; }
+}
+
+/// <summary>Chooses the layout of new storage, and changes that of existing storage on request.</summary>
+internal sealed class LayoutAdmin(IApiClient client, TimeProvider time, Action<string> say, TimeSpan timeout)
+{
+    private const string NoWitness = "the cluster has no witness";
+
+    // A witness looks for new packages every 15 s.
+    private static readonly TimeSpan s_witnessTimeout = TimeSpan.FromSeconds(30);
+
+    public static List<DiskHost> HostsOf(IEnumerable<Node> nodes, LayoutWish wish) =>
+        [
+            .. from node in nodes.Select(StorageNode.Of)
+            let disks = wish.Disks?.GetValueOrDefault(node.Name) ?? 1
+            where disks > 0
+            select new DiskHost(node.Name, node.Zone, disks) { IsServer = node.IsServer },
+        ];
+
+    /// <summary>Why this witness cannot run a monitor, or null if it can.</summary>
+    public static string? ObstacleOf(StorageNode witness, IReadOnlyList<StorageNode> nodes) =>
+        witness switch
+        {
+            { IsReady: false } => $"the witness {witness.Name} does not answer",
+            { Report.MissingPackages: [_, ..] missing } => $"the witness {witness.Name} lacks packages: "
+                + $"run 'apt-get install --no-install-recommends {string.Join(' ', missing)}' there",
+            _ => VersionCheck.FindMismatch(witness, nodes),
+        };
+
+    /// <summary>Whether the sides are zones, and this node is in none.</summary>
+    public async Task<bool> LacksZoneAsync(Node node, IEnumerable<Node> nodes, CancellationToken cancellationToken)
+    {
+        var layout = StorageLayout.Of((await StorageRecords.ReadAsync(client, cancellationToken))?.Copies);
+        var holders = nodes.Where(other =>
+            StorageRecords.ReportOf(other)?.Disks.Any(disk => disk.State == DiskState.Ready) == true
+        );
+        return layout.HasSides
+            && StorageNode.Of(node).Zone is null
+            && StorageLayout.AreSidesZones(HostsOf(holders, new()));
+    }
+
+    /// <summary>Why no witness can take the third monitor, or null if one can. The nodes' agents must be running.</summary>
+    /// <remarks>Unless a witness is optional, this waits for one that may have just joined.</remarks>
+    public async Task<string?> FindWitnessObstacleAsync(
+        IEnumerable<Node> nodes,
+        bool isOptional,
+        CancellationToken cancellationToken
+    )
+    {
+        List<StorageNode> peers = [.. nodes.Select(StorageNode.Of)];
+        List<StorageNode> witnesses = [];
+        var wait = new StorageWait(time, say, timeout < s_witnessTimeout ? timeout : s_witnessTimeout);
+        var obstacle = await wait.TryUntilAsync(
+            async () =>
+            {
+                if (!await WitnessRecords.IsPublishedAsync(client, cancellationToken))
+                {
+                    return "no server has looked for a witness";
+                }
+
+                witnesses = await WitnessRecords.ReadAsync(client, peers, cancellationToken);
+                var whenAbsent = isOptional ? null : NoWitness;
+                var obstacles = witnesses.ConvertAll(witness => ObstacleOf(witness, peers));
+                return obstacles.Contains(null) ? null : obstacles.FirstOrDefault() ?? whenAbsent;
+            },
+            cancellationToken
+        );
+        return obstacle ?? (witnesses.Count == 0 ? NoWitness : null);
+    }
+
+    /// <summary>Requests another layout, and waits until the pools have it.</summary>
+    public async Task ChangeAsync(
+        StorageLayout layout,
+        Func<Task<StorageReport>> readReport,
+        IReadOnlyList<Node> nodes,
+        CancellationToken cancellationToken
+    )
+    {
+        var report = await readReport();
+        if (WhyNotChange(layout, report, [.. nodes.Select(StorageNode.Of)]) is { } reason)
+        {
+            throw new PhaseException($"Cannot change to {layout.Copies} copies: {reason}");
+        }
+
+        await StorageRecords.UpdateAsync(
+            client,
+            settings => settings with { Copies = layout.Copies, ChangesCopies = true },
+            cancellationToken
+        );
+        await new StorageWait(time, say, timeout).UntilAsync(
+            async () =>
+                await readReport() is { Error: null } current
+                && current.CopySets.All(set => set.Wanted == layout.Copies)
+                    ? null
+                    : $"the pools do not have {layout.Copies} copies yet",
+            cancellationToken
+        );
+    }
+
+    internal static string? WhyNotChange(StorageLayout layout, StorageReport report, IReadOnlyList<StorageNode> nodes)
+    {
+        if (report is { Error: null, CopySets.Count: 0 })
+        {
+            return null;
+        }
+
+        if (report.Error is not null || report.Disks.Any(disk => !disk.Up) || report.CopySets.Any(set => set.Damaged))
+        {
+            return $"storage is {report.Summary}";
+        }
+
+        var disks = report.Disks.ToLookup(disk => disk.Node, disk => disk.Bytes);
+        List<DiskHost> hosts =
+        [
+            .. disks.Select(host => new DiskHost(host.Key, StorageNode.Named(nodes, host.Key).Zone, host.Count())),
+        ];
+        if (!layout.CanPlaceOn(hosts))
+        {
+            return $"that needs {layout.Requirement}";
+        }
+
+        return layout.Fits(report.Usage?.UsedBytes ?? 0, hosts, host => disks[host])
+            ? null
+            : "the disks have too little room for them";
+    }
+}
