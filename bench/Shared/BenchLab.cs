@@ -113,10 +113,10 @@ internal sealed class BenchLab : IAsyncDisposable
             status = JsonElement.Parse(
                 await RunAsync(Binary, ["status", "--name", Spec.Name, "-o", "json"], null, cancellationToken)
             );
-            return With("members", "healthy").Count == servers
+            return With("members", "healthy").Count == Spec.Machines.Count(machine => machine.Server || machine.Witness)
                 && With("members", "leader").Count == 1
                 && With("apiServers", "ready").Count == servers
-                && With("nodes", "ready").Count == Spec.Machines.Count;
+                && With("nodes", "ready").Count == Spec.Nodes.Count();
         }
 
         List<JsonElement> With(string list, string flag) =>

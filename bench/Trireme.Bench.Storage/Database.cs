@@ -14,6 +14,11 @@ internal sealed class Database(BenchLab lab, string name, string storageClass, i
 
     public string Name => name;
 
+    public bool AvoidsOthers { get; init; } = true;
+
+    /// <summary>Whether its volume is on CephFS.</summary>
+    public bool IsShared { get; init; }
+
     /// <summary>A name of its own, because another database may get this one's former pod IP.</summary>
     public string Table => $"\"{name}\"";
 
@@ -109,11 +114,13 @@ internal sealed class Database(BenchLab lab, string name, string storageClass, i
               template:
                 metadata: { labels: { app: {{name}}, bench: storage } }
                 spec:
-                  securityContext: { fsGroup: 999 }
+                  securityContext: { fsGroup: 999, fsGroupChangePolicy: OnRootMismatch }
                   affinity:
                     podAntiAffinity:
                       requiredDuringSchedulingIgnoredDuringExecution:
-                      - { topologyKey: kubernetes.io/hostname, labelSelector: { matchLabels: { bench: storage } } }
+                      - { topologyKey: kubernetes.io/hostname, labelSelector: { matchLabels: { bench: {{(
+                AvoidsOthers ? "storage" : "none"
+            )}} } } }
                   containers:
                   - name: postgres
                     image: {{Image}}
@@ -128,14 +135,14 @@ internal sealed class Database(BenchLab lab, string name, string storageClass, i
                         sync --file-system $PGDATA
                       fi
                       chmod 700 $PGDATA
-                      exec postgres -h '*' -k /tmp -c jit=off
+                      exec postgres -h '*' -k /tmp -c jit=off -c recovery_init_sync_method=syncfs
                     readinessProbe: { tcpSocket: { port: {{Port}} }, periodSeconds: 1 }
                     volumeMounts: [{ name: data, mountPath: /data }]
               volumeClaimTemplates:
               - metadata: { name: data, labels: { app: {{name}} } }
                 spec:
                   storageClassName: {{storageClass}}
-                  accessModes: [ReadWriteOnce]
+                  accessModes: [{{(IsShared ? "ReadWriteMany" : "ReadWriteOnce")}}]
                   resources: { requests: { storage: 2Gi } }
             ---
             apiVersion: v1

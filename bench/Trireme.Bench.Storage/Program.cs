@@ -49,6 +49,35 @@ faults.SetAction(
         })
 );
 
+var workers = new Option<bool>("--workers") { Description = "Give each side a worker beside its server" };
+var onlySide = new Option<SideFault?>("--fault") { Description = "Inject only this fault" };
+var sides = new Command("sides", "The same with two sides and a distant witness; a missed time fails too")
+{
+    seeds,
+    first,
+    workers,
+    onlySide,
+};
+sides.SetAction(
+    (parsed, cancellationToken) =>
+        ExitCodeAsync(async () =>
+        {
+            var workerCount = parsed.GetValue(workers) ? 2 : 0;
+            await using var lab = await OpenAsync(
+                parsed,
+                cancellationToken,
+                workerCount,
+                "--servers",
+                "2",
+                "--witness"
+            );
+            await using var network = new SideNetwork(lab);
+            var run = new SideRun(new StorageLab(lab, parsed.GetRequiredValue(image)), network);
+            var range = Enumerable.Range(parsed.GetValue(first), parsed.GetValue(seeds));
+            return await run.RunAsync(range, parsed.GetValue(onlySide), cancellationToken);
+        })
+);
+
 var root = new RootCommand("Measure fio, pgbench and memory on replicated and local volumes, on three servers")
 {
     binary,
@@ -56,6 +85,7 @@ var root = new RootCommand("Measure fio, pgbench and memory on replicated and lo
     existing,
     seconds,
     faults,
+    sides,
 };
 root.SetAction(
     (parsed, cancellationToken) =>
@@ -76,7 +106,12 @@ root.SetAction(
 // After Ctrl-C, removing the lab takes longer than the default allows.
 return await root.Parse(args).InvokeAsync(new() { ProcessTerminationTimeout = TimeSpan.FromMinutes(2) });
 
-async Task<BenchLab> OpenAsync(ParseResult parsed, CancellationToken cancellationToken) =>
+async Task<BenchLab> OpenAsync(
+    ParseResult parsed,
+    CancellationToken cancellationToken,
+    int workerCount = 0,
+    params string[] flags
+) =>
     parsed.GetValue(existing) is { } name
         ? BenchLab.Open(parsed.GetRequiredValue(binary), name)
-        : await BenchLab.CreateAsync(parsed.GetRequiredValue(binary), workers: 0, cancellationToken);
+        : await BenchLab.CreateAsync(parsed.GetRequiredValue(binary), workerCount, cancellationToken, flags);

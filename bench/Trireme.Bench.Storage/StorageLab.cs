@@ -81,18 +81,19 @@ internal sealed class StorageLab(BenchLab lab, FileInfo image)
 
         async Task<bool> IsHealthyAsync()
         {
-            var status = await lab.Client.FindAsync<ConfigMap>(
-                "kube-system",
-                ReplicatedStorage.StatusConfigMap,
-                cancellationToken
-            );
-            var report = StorageReport.Of(status, TimeProvider.System.GetUtcNow());
+            var report = await ReadReportAsync(cancellationToken);
             return report.State == StorageState.Healthy && report.Time >= since;
         }
     }
 
-    // Machines with disks of their own also lose what Ceph has not synced.
-    private static Task CutPowerAsync(List<MachineControl> machines, CancellationToken cancellationToken) =>
+    public async Task<StorageReport> ReadReportAsync(CancellationToken cancellationToken) =>
+        StorageReport.Of(
+            await lab.Client.FindAsync<ConfigMap>("kube-system", ReplicatedStorage.StatusConfigMap, cancellationToken),
+            TimeProvider.System.GetUtcNow()
+        );
+
+    /// <summary>Machines with disks of their own also lose what Ceph has not synced.</summary>
+    public static Task CutPowerAsync(List<MachineControl> machines, CancellationToken cancellationToken) =>
         machines.TrueForAll(machine => machine.Disk.Exists)
             ? MachinePower.CutWithDisksAsync(machines, cancellationToken)
             : Task.WhenAll(machines.Select(machine => machine.PowerOffAsync(cancellationToken)));

@@ -20,6 +20,8 @@ internal sealed class Writer : IAsyncDisposable
 
     public IReadOnlyCollection<Commit> Commits => _commits;
 
+    public int Failures { get; private set; }
+
     public TimeSpan LongestGap =>
         _commits.Zip(_commits.Skip(1), (earlier, later) => later.Acknowledged - earlier.Acknowledged).Max();
 
@@ -64,6 +66,7 @@ internal sealed class Writer : IAsyncDisposable
             {
                 // Without an acknowledgement, the row may or may not exist.
                 pause = TimeSpan.FromMilliseconds(250);
+                Failures++;
             }
 
             await Task.Delay(pause, TimeProvider.System, CancellationToken.None);

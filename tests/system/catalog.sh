@@ -50,8 +50,10 @@ soak              150 root amd64 dotnet | The shop through the loss of each mach
 soak-volumes       60 root dotnet | Ceph keeps its data through removed, wiped and lost machines
 starvation         30 lab | A cluster forms on a quarter of a core for each server, and outlasts a twentieth
 storage-faults    240 lab dotnet ceph-osd | PostgreSQL loses no acknowledged transaction in 50 seeded faults
+storage-sides     240 lab dotnet ceph-osd | PostgreSQL on two sides serves in time and loses nothing in seeded faults, with 1+1 and 2+2 machines
 storage-lifecycle  90 lab busybox ceph-osd | A replicated volume loses no write through maintenance and a full pool
 storage-planted    45 lab dotnet ceph-osd | storage-faults finds two writers when the blocklist is skipped
+two-sides          60 lab python3 busybox ceph-osd mmdebstrap | Its tutorial works, and two sides lose no write through reboots, replacements and a change of layout
 upgrade            90 lab dotnet git curl | The last release upgrades and rolls back under traffic
 upgrade-older      90 lab dotnet git curl | The release before it does too
 upgrade-oldest     90 lab dotnet git curl | So does 0.2.0
@@ -100,6 +102,7 @@ run_soak() { ./test endtoend --soak; }
 run_soak-volumes() { ./test volumes --soak; }
 run_starvation() { "$system/starvation" "$binary" "$lab"; }
 run_storage-faults() { bench/storage faults --binary "$binary"; }
+run_storage-sides() { bench/storage sides --binary "$binary"; bench/storage sides --workers --seeds 14 --binary "$binary"; }
 run_upgrade() { "$system/upgrade-test" --new "$binary"; }
 run_upgrade-older() { "$system/upgrade-test" --old e0803c72 --new "$binary"; }
 run_upgrade-oldest() { "$system/upgrade-test" --old b074c2c3 --new "$binary"; }
@@ -143,6 +146,12 @@ run_monitoring() {
 run_storage-lifecycle() {
   trireme up --no-egress --storage --servers 1 --workers 2
   "$system/storage-lifecycle" "$binary" "$lab"
+}
+
+run_two-sides() {
+  "$system/two-sides-test" "$binary" "$lab"
+  trireme up --no-egress --servers 2 --workers 2 --witness --storage
+  KEEP_LAB=1 "$system/two-sides-test" "$binary" "$lab" three
 }
 
 run_storage-planted() {

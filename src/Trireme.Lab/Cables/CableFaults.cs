@@ -1,3 +1,4 @@
+using System.Net.NetworkInformation;
 using Trireme.Lab.Network;
 
 namespace Trireme.Lab.Cables;
@@ -7,6 +8,7 @@ namespace Trireme.Lab.Cables;
 public sealed class CableFaults(LabSpec lab)
 {
     private const string SwitchTable = "bridge faults";
+    private const string DistanceTable = "bridge distance";
     private const string MachineTable = "inet trireme-lab-faults";
 
     private readonly LabNetwork _network = new(lab);
@@ -41,6 +43,18 @@ public sealed class CableFaults(LabSpec lab)
             await relay.DisposeAsync();
             throw;
         }
+    }
+
+    /// <summary>Delays what a machine sends to these others, until <see cref="MendAsync"/>. Without a relay, that is lost meanwhile.</summary>
+    /// <returns>The relay, at work. A power cut of the machine needs a new one.</returns>
+    /// <exception cref="LabException">The machine is off.</exception>
+    public async Task<FrameRelay> DelayAsync(LabMachine machine, IEnumerable<LabMachine> targets, TimeSpan delay, TimeProvider time, CancellationToken cancellationToken)
+    {
+        var addresses = targets.Select(_network.MacOf).ToList();
+        var rule = $"iifname \"{machine.Name}\" ether daddr {{ {string.Join(", ", addresses)} }} drop";
+        await FilterAsync(Switch, Chain(DistanceTable, "forward", [rule]), cancellationToken);
+        var lateness = new Lateness(100, delay) { Destinations = [.. addresses.Select(address => PhysicalAddress.Parse(address).GetAddressBytes())] };
+        return new FrameRelay(Switch, machine.Name, mark: 0, lateness, new Random(0), time);
     }
 
     /// <summary>Undoes every <see cref="DropAsync"/> and <see cref="RelayAsync"/>.</summary>
@@ -82,7 +96,7 @@ public sealed class CableFaults(LabSpec lab)
     /// <summary>Takes back everything. Does nothing where nothing is.</summary>
     /// <exception cref="LabException">The lab has no switch.</exception>
     public Task MendAsync(CancellationToken cancellationToken) =>
-        Task.WhenAll([PassAsync(cancellationToken), .. lab.Machines.Where(m => File.Exists(FileOf(m.Name))).Select(m => MendMachineAsync(m.Name, cancellationToken))]);
+        Task.WhenAll([FilterAsync(Switch, Removal(SwitchTable) + Removal(DistanceTable), cancellationToken), .. lab.Machines.Where(m => File.Exists(FileOf(m.Name))).Select(m => MendMachineAsync(m.Name, cancellationToken))]);
 
     private async Task MendMachineAsync(string machine, CancellationToken cancellationToken)
     {

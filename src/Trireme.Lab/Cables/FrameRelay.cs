@@ -11,7 +11,11 @@ namespace Trireme.Lab.Cables;
 /// <param name="Percent">So many of a hundred, by chance.</param>
 /// <param name="By">How late.</param>
 /// <param name="Twice">Whether they come in time as well.</param>
-public sealed record Lateness(int Percent, TimeSpan By, bool Twice = false);
+public sealed record Lateness(int Percent, TimeSpan By, bool Twice = false)
+{
+    /// <summary>If set, only frames for these Ethernet addresses are taken; the bridge forwards the others.</summary>
+    internal byte[][]? Destinations { get; init; }
+}
 
 /// <summary>Takes the frames that arrive at a port of the switch, and hands them to its bridge in its own time: what netem does, on kernels without it too.</summary>
 /// <remarks>
@@ -23,6 +27,7 @@ public sealed class FrameRelay : IAsyncDisposable
     private const int SocketLevel = 1, ForceReceiveBuffer = 33, Mark = 36;
     private const int PacketLevel = 263, OffloadHeader = 15, IgnoreOutgoing = 23;
     private const ushort NoFrames = 0, AllFrames = 3;
+    private const int OffloadHeaderBytes = 10;
     private const int LargestFrame = 65 * 1024;
 
     // Frames beyond these are lost, as in any full queue.
@@ -77,6 +82,11 @@ public sealed class FrameRelay : IAsyncDisposable
             catch (SocketException e) when (e.SocketErrorCode is SocketError.NetworkDown or SocketError.InvalidArgument)
             {
                 continue; // the cable was pulled, or the header cannot describe this frame; each is said once
+            }
+
+            if (lateness.Destinations?.Any(address => buffer.AsSpan(OffloadHeaderBytes).StartsWith(address)) == false)
+            {
+                continue;
             }
 
             var late = random.Next(100) < lateness.Percent;

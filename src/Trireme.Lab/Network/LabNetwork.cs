@@ -242,6 +242,8 @@ public sealed class LabNetwork(LabSpec lab)
         }
     }
 
+    internal string MacOf(LabMachine machine) => MacOf(NumberOf(machine));
+
     private string MacOf(int number) => $"02:54:52:{_addresses.Index:x2}:00:{number:x2}";
 
     private static async Task IpAsync(string batch, CancellationToken cancellationToken, string? @namespace = null)

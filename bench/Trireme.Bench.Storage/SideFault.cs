@@ -1,0 +1,18 @@
+namespace Trireme.Bench.Storage;
+
+internal enum SideFault
+{
+    PowerCut,
+
+    /// <summary>A side loses the other, the witness and the clients.</summary>
+    Isolation,
+    LinkBreak,
+    OneWayBreak,
+
+    /// <summary>The link breaks, and then returns and breaks three more times.</summary>
+    FlappingLink,
+    WitnessLoss,
+
+    /// <summary>A side dies, the other writes and dies, and the first returns.</summary>
+    StaleReturn,
+}

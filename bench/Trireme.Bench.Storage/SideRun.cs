@@ -1,0 +1,258 @@
+using System.Diagnostics;
+using Trireme.Api.Volumes;
+using Trireme.Lab;
+using Trireme.Lab.Cables;
+
+namespace Trireme.Bench.Storage;
+
+/// <summary>Fails the sides, their link and the witness, while clients write to PostgreSQL on RBD and on CephFS.</summary>
+internal sealed class SideRun(StorageLab storage, SideNetwork network)
+{
+    private static readonly TimeSpan s_outageLimit = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan s_stallLimit = TimeSpan.FromSeconds(10);
+
+    // Longer than a side needs to fail over, so that what the fault does has shown.
+    private static readonly TimeSpan s_faultDuration = TimeSpan.FromSeconds(20);
+
+    private readonly BenchLab _lab = storage.Lab;
+    private readonly Stopwatch _clock = Stopwatch.StartNew();
+    private readonly List<SideClients> _history = [];
+    private readonly List<string> _misses = [];
+    private readonly Database[] _databases =
+    [
+        new(storage.Lab, "on-rbd", ReplicatedStorage.StorageClass, 30541) { AvoidsOthers = false },
+        new(storage.Lab, "on-cephfs", ReplicatedStorage.StorageClass, 30542) { AvoidsOthers = false, IsShared = true },
+    ];
+
+    private List<SideClients> _clients = [];
+
+    /// <returns>Whether every time was within its limit.</returns>
+    /// <exception cref="LabException">Data was lost, stale or written twice. The databases are kept.</exception>
+    public async Task<bool> RunAsync(IEnumerable<int> seeds, SideFault? only, CancellationToken cancellationToken)
+    {
+        await storage.PrepareAsync(cancellationToken);
+        await Task.WhenAll(_databases.Select(database => database.DeployAsync(cancellationToken)));
+        await network.SetAsync([], cancellationToken);
+        Console.WriteLine("| Seed | Fault | Side | Serves after: RBD, CephFS | Stall at the return: RBD, CephFS |");
+        Console.WriteLine("|---|---|---|---|---|");
+        foreach (var seed in seeds)
+        {
+            var faults = Enum.GetValues<SideFault>();
+            await storage.AwaitHealthyAsync(cancellationToken);
+            await RunSeedAsync(seed, only ?? faults[(seed - 1) % faults.Length], cancellationToken);
+            await VerifyAsync(cancellationToken);
+        }
+
+        // Caches could hide damage to the volume.
+        await Task.WhenAll(_databases.Select(database => database.RestartAsync(cancellationToken)));
+        await VerifyAsync(cancellationToken);
+        Console.WriteLine($"All {_history.Sum(clients => clients.Commits.Count)} acknowledged transactions are stored");
+        _misses.ForEach(miss => Console.WriteLine($"MISSED: {miss}"));
+        await Task.WhenAll(_databases.Select(database => database.DeleteAsync(wait: false, cancellationToken)));
+        return _misses.Count == 0;
+    }
+
+    private async Task RunSeedAsync(int seed, SideFault fault, CancellationToken cancellationToken)
+    {
+        var random = new Random(seed);
+        var pods = await Task.WhenAll(_databases.Select(database => database.AwaitPodAsync(cancellationToken)));
+        var servers = network.Sides.Select(side => network[side].First(machine => machine.Server).Name).ToList();
+        var victim = SideNetwork.SiteOf(_lab.Spec.Machine(pods[random.Next(pods.Length)].Spec!.NodeName!));
+        _clients = [.. _databases.Zip(pods, (database, pod) => new SideClients(database, pod, servers, _clock))];
+        _history.AddRange(_clients);
+        try
+        {
+            var commits = random.Next(10, 60);
+            await Task.WhenAll(_clients.Select(clients => clients.AwaitAllAsync(commits, cancellationToken)));
+            Report(
+                $"seed {seed}: {fault} of {victim}; pods on {string.Join(", ", pods.Select(p => p.Spec!.NodeName))}"
+            );
+            var outages = await InjectAsync(fault, victim, cancellationToken);
+            var returned = _clock.Elapsed;
+            await RepairAsync(cancellationToken);
+            await storage.AwaitHealthyAsync(cancellationToken);
+            await AwaitServingAsync(_clock.Elapsed, cancellationToken);
+            var stalls = _clients.ConvertAll(clients => clients.LongestGap(returned, _clock.Elapsed));
+            Console.WriteLine($"| {seed} | {fault} | {victim} | {Seconds(outages)} | {Seconds(stalls)} |");
+            Expect(outages.Max() <= s_outageLimit, $"seed {seed} served after {Seconds(outages)}");
+
+            // There, the side that returns last is the only one that can serve.
+            var mayStall = fault == SideFault.StaleReturn;
+            Expect(mayStall || stalls.Max() <= s_stallLimit, $"seed {seed} stalled for {Seconds(stalls)}");
+            _clients.ForEach(clients => clients.CheckSingleWriter());
+        }
+        finally
+        {
+            await Task.WhenAll(_clients.Select(clients => clients.DisposeAsync().AsTask()));
+        }
+    }
+
+    /// <returns>For each database, the time until it served.</returns>
+    private async Task<List<TimeSpan>> InjectAsync(SideFault fault, string victim, CancellationToken cancellationToken)
+    {
+        var other = network.Sides.Single(side => side != victim);
+        var failures = _clients.Sum(clients => clients.Failures);
+        var start = _clock.Elapsed;
+        await (
+            fault switch
+            {
+                SideFault.PowerCut or SideFault.StaleReturn => PowerOffAsync(victim, cancellationToken),
+                SideFault.WitnessLoss => PowerOffAsync(SideNetwork.Witness, cancellationToken),
+                SideFault.Isolation => network.SetAsync(
+                    BothWays(victim, other, SideNetwork.Witness, Way.Host),
+                    cancellationToken
+                ),
+                SideFault.OneWayBreak => network.SetAsync([(victim, other)], cancellationToken),
+                _ => network.SetAsync(BothWays(victim, other), cancellationToken),
+            }
+        );
+        await AwaitServingAsync(start + s_faultDuration - TimeSpan.FromSeconds(5), cancellationToken);
+        var outages = _clients.ConvertAll(clients => clients.TimeToServe(start, _clock.Elapsed));
+        Report($"serving after {Seconds(outages)}");
+        await AwaitReportAsync("storage is degraded", r => r.State == StorageState.Degraded, cancellationToken);
+        switch (fault)
+        {
+            case SideFault.WitnessLoss:
+                Expect(_clients.Sum(clients => clients.Failures) == failures, "requests failed without the witness");
+                break;
+            case SideFault.LinkBreak or SideFault.OneWayBreak:
+                await FindWinnerAsync(cancellationToken);
+                break;
+            case SideFault.FlappingLink:
+                await FlapAsync(BothWays(victim, other), cancellationToken);
+                break;
+            case SideFault.StaleReturn:
+                await ReturnStaleAsync(victim, other, cancellationToken);
+                break;
+        }
+
+        return outages;
+    }
+
+    private async Task FlapAsync(List<(string, string)> link, CancellationToken cancellationToken)
+    {
+        var (winner, start) = (await FindWinnerAsync(cancellationToken), _clock.Elapsed);
+        using var timer = new PeriodicTimer(TimeSpan.FromSeconds(8));
+        for (var change = 0; change < 6; change++)
+        {
+            await network.SetAsync(change % 2 == 0 ? [] : link, cancellationToken);
+            await timer.WaitForNextTickAsync(cancellationToken);
+        }
+
+        var gaps = _clients.ConvertAll(clients => clients.LongestGap(start, _clock.Elapsed));
+        Report($"longest pauses while the link flapped: {Seconds(gaps)}");
+        Expect(gaps.Max() <= s_stallLimit, $"a flapping link stalled writes for {Seconds(gaps)}");
+        Expect(await FindWinnerAsync(cancellationToken) == winner, "the winner changed while the link flapped");
+    }
+
+    private async Task ReturnStaleAsync(string stale, string current, CancellationToken cancellationToken)
+    {
+        await PowerOffAsync(current, cancellationToken);
+        var off = _clock.Elapsed;
+        await PowerOnAsync(stale, cancellationToken);
+        await AwaitReportAsync(
+            "storage says why it waits",
+            report => report.State == StorageState.Unavailable && report.Problems.Contains(StorageReport.StaleProblem),
+            cancellationToken
+        );
+        await Task.Delay(s_faultDuration, TimeProvider.System, cancellationToken);
+        if (_clients.Exists(clients => clients.Commits.Exists(commit => commit.Sent > off)))
+        {
+            throw new LabException($"{stale} served stale data");
+        }
+    }
+
+    /// <summary>Waits until the pods, the working disks and the virtual IP are all on one side, and names it.</summary>
+    private async Task<string> FindWinnerAsync(CancellationToken cancellationToken)
+    {
+        List<string> sides = [];
+        await Wait.UntilAsync(
+            "pods, disks and the virtual IP are on one side",
+            async () =>
+            {
+                var pods = await _lab.PodsAsync("bench=storage", cancellationToken);
+                var disks = (await storage.ReadReportAsync(cancellationToken)).Disks.Where(disk => disk.Up);
+                List<string> users = [.. pods.Select(pod => pod.Spec?.NodeName).OfType<string>()];
+                users.AddRange(disks.Select(disk => disk.Node));
+                var holders = await FindHoldersAsync(cancellationToken);
+                sides =
+                [
+                    .. users.Concat(holders).Select(name => SideNetwork.SiteOf(_lab.Spec.Machine(name))).Distinct(),
+                ];
+                return sides.Count == 1 && holders.Count == 1;
+            },
+            cancellationToken
+        );
+        Report($"everything is on {sides[0]}");
+        return sides[0];
+    }
+
+    private async Task<List<string>> FindHoldersAsync(CancellationToken cancellationToken)
+    {
+        List<string> holders = [];
+        string[] command = ["ip", "address", "show", "dev", "eth0", "to", _lab.Spec.ApiAddress];
+        foreach (var server in _lab.Spec.Machines.Where(machine => machine.Server))
+        {
+            if ((await _lab.Host.Machine(server.Name).RunAsync(command, cancellationToken)).Length > 0)
+            {
+                holders.Add(server.Name);
+            }
+        }
+
+        return holders;
+    }
+
+    private async Task PowerOffAsync(string site, CancellationToken cancellationToken)
+    {
+        await StorageLab.CutPowerAsync([.. network[site].Select(m => _lab.Host.Machine(m.Name))], cancellationToken);
+        await network.SetAsync([], cancellationToken);
+    }
+
+    private async Task PowerOnAsync(string site, CancellationToken cancellationToken)
+    {
+        var off = network[site].Select(machine => _lab.Host.Machine(machine.Name)).Where(machine => !machine.IsOn);
+        await Task.WhenAll(off.Select(machine => machine.PowerOnAsync(cancellationToken)));
+        await network.SetAsync([], cancellationToken);
+    }
+
+    private async Task RepairAsync(CancellationToken cancellationToken)
+    {
+        foreach (var site in network.Sides.Append(SideNetwork.Witness))
+        {
+            await PowerOnAsync(site, cancellationToken);
+        }
+    }
+
+    private Task AwaitServingAsync(TimeSpan since, CancellationToken cancellationToken) =>
+        Task.WhenAll(_clients.Select(clients => clients.AwaitServingAsync(since, _clock, cancellationToken)));
+
+    private Task AwaitReportAsync(string what, Func<StorageReport, bool> holds, CancellationToken cancellationToken) =>
+        Wait.UntilAsync(what, async () => holds(await storage.ReadReportAsync(cancellationToken)), cancellationToken);
+
+    private async Task VerifyAsync(CancellationToken cancellationToken)
+    {
+        foreach (var clients in _history.GroupBy(each => each.Database))
+        {
+            var query = $"select array(select id from {clients.Key.Table})";
+            var stored = (Guid[])(await clients.Key.QueryAsync(query, cancellationToken))!;
+            CommitChecks.AllStored(clients.Key.Name, [.. clients.SelectMany(each => each.Commits)], stored);
+        }
+    }
+
+    private static List<(string, string)> BothWays(string site, params string[] others) =>
+        [.. others.SelectMany(other => new[] { (site, other), (other, site) })];
+
+    private static string Seconds(IEnumerable<TimeSpan> times) =>
+        string.Join(", ", times.Select(time => $"{time.TotalSeconds:0.0} s"));
+
+    private void Expect(bool holds, string miss)
+    {
+        if (!holds)
+        {
+            _misses.Add(miss);
+        }
+    }
+
+    private void Report(string text) =>
+        Console.Error.WriteLine($"{TimeProvider.System.GetLocalNow():HH:mm:ss}  {text}");
+}
