@@ -91,7 +91,7 @@ public sealed class MachineControl(LabStore store, LabSpec lab, LabMachine machi
             store.MachineLockOf(lab.Name, machine.Name),
             network.DisconnectScript(machine),
             PowerCutScript,
-            $"env TRIREME_LABS=\"{store.Root}\" \"{program}\" lab poweron {machine.Name} --name {lab.Name}");
+            $"env --chdir=/ TRIREME_LABS=\"{store.Root}\" \"{program}\" lab poweron {machine.Name} --name {lab.Name}");
 
         // The first shell leaves at once, so that the machine outlives the command that started it.
         await HostCommand.ShellAsync(
