@@ -74,12 +74,17 @@ internal sealed class StorageSection()
 
         var requests = await StorageRecords.ReadAsync(context.Client, stop) ?? StorageSettings.Empty;
         values[Enabled.Path] = "true";
-        if (StorageLayout.Of(requests.Copies) is { HasSides: true } layout)
+        var nodes = (await context.Client.ListAsync<Node>(null, null, stop)).Items;
+
+        // A cluster that is built from an export must not get two sides in place of three copies.
+        var layout = StorageLayout.Of(requests.Copies);
+        var holders = nodes.Where(node => StorageRecords.ReportOf(node) is { Disks: [_, ..] });
+        if (layout.HasSides || StorageLayout.Choose(LayoutAdmin.HostsOf(holders, new()), hasWitness: true).HasSides)
         {
             values[Copies.Path] = $"{layout.Copies}";
         }
 
-        foreach (var node in (await context.Client.ListAsync<Node>(null, null, stop)).Items)
+        foreach (var node in nodes)
         {
             var (name, report) = (node.Metadata.Name!, StorageRecords.ReportOf(node));
             var known = report?.Disks ?? [];

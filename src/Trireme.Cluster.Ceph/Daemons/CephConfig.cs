@@ -12,6 +12,9 @@ internal static class CephConfig
     public const int FirstPort = 6800;
     public const int LastPort = 7300;
 
+    /// <summary>Where a witness settles splits, within the range that firewalls already pass for Ceph.</summary>
+    public const int WitnessPort = LastPort - 2;
+
     private const string Fixed = """
         auth_allow_insecure_global_id_reclaim = false
         ms_bind_msgr1 = false

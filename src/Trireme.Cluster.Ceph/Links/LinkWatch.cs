@@ -3,7 +3,6 @@ using Microsoft.Extensions.Logging;
 using Trireme.Api;
 using Trireme.Cluster.Daemons;
 using Trireme.Cluster.Members;
-using Trireme.Cluster.Sides;
 using Trireme.Primitives;
 
 namespace Trireme.Cluster.Links;

@@ -1,6 +1,5 @@
 using Trireme.Api;
 using Trireme.Cluster.Daemons;
-using Trireme.Cluster.Sides;
 
 namespace Trireme.Cluster.Members;
 

@@ -1,6 +1,5 @@
 using System.Net;
 using Trireme.Cluster.Daemons;
-using Trireme.Cluster.Sides;
 using Trireme.Component.Resources;
 
 namespace Trireme.Cluster.Members;

@@ -1,5 +1,4 @@
 using System.Text.Json.Serialization;
-using Trireme.Cluster.Sides;
 
 namespace Trireme.Cluster.Members;
 

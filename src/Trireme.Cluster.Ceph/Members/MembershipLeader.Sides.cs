@@ -1,8 +1,7 @@
 using Microsoft.Extensions.Logging;
+using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Volumes;
 using Trireme.Cluster.Daemons;
-using Trireme.Cluster.Health;
-using Trireme.Cluster.Sides;
 
 namespace Trireme.Cluster.Members;
 
@@ -75,12 +74,17 @@ internal sealed partial class MembershipLeader
         }
 
         // Only the witness gets the preference, which changes with every failure.
-        var report = await StorageHealth.ReadAsync(client, time, cancellationToken);
+        var status = await client.FindAsync<ConfigMap>(
+            StorageRecords.Namespace,
+            ReplicatedStorage.StatusConfigMap,
+            cancellationToken
+        );
+        var report = StorageReport.Of(status, time.GetUtcNow());
         foreach (var node in round.Nodes.Where(node => assignments.ContainsKey(node.Name)))
         {
             assignments[node.Name] = assignments[node.Name] with
             {
-                Sides = node.IsWitness && report is not null ? SidePlanner.WithPreference(plan, report) : plan,
+                Sides = node.IsWitness ? SidePlanner.WithPreference(plan, report) : plan,
             };
         }
 

@@ -3,7 +3,6 @@ using Trireme.Api.Models.Core.V1;
 using Trireme.Ceph;
 using Trireme.Client;
 using Trireme.Cluster.Daemons;
-using Trireme.Cluster.Sides;
 using Trireme.Primitives;
 
 namespace Trireme.Cluster.Members;

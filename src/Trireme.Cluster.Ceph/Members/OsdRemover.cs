@@ -100,9 +100,23 @@ internal sealed class OsdRemover(
             return Blocked($"{shortage}: add a disk first");
         }
 
-        if (holdsData && removal.AcceptsDataLoss)
+        var down = targets.FindAll(osd => !osd.IsUp);
+        var mayBeStale = holdsData && down.Count > 0 && (maps.Layout.HasSides || removal.AcceptsDataLoss);
+        if (mayBeStale && await IsAnyStaleAsync(cancellationToken))
         {
-            await GiveUpWritesAsync(targets, cancellationToken);
+            if (!removal.AcceptsDataLoss)
+            {
+                return Blocked($"{down[0].Name} may have the newest writes: start it, or pass --accept-data-loss");
+            }
+
+            // Ceph then stops waiting for these OSDs, and serves the older copies.
+            foreach (var osd in down)
+            {
+                await ceph.RunAsync(
+                    new("osd lost") { ["id"] = osd.Id, ["yes_i_really_mean_it"] = true },
+                    cancellationToken
+                );
+            }
         }
 
         // Data that can still be moved keeps all copies, even when forced.
@@ -134,7 +148,7 @@ internal sealed class OsdRemover(
         }
 
         // Ceph would wait ten minutes before it replaces these copies, and for ever if many OSDs are down.
-        Draining.UnionWith(targets.Where(osd => !osd.IsUp).Select(osd => osd.Uuid));
+        Draining.UnionWith(down.Select(osd => osd.Uuid));
         var waiting = await TryPurgeAsync(next, acceptsFewerCopies, isAutomatic: false, cancellationToken);
         return removal with { IsBlocked = false, Message = waiting ?? $"removing {next.Name}" };
 
@@ -216,18 +230,18 @@ internal sealed class OsdRemover(
                 .Where(osd => !current.RemovedDisks.Contains(osd.Uuid)),
         ];
 
-    // Ceph then stops waiting for these OSDs, and serves the older copies.
-    private async Task GiveUpWritesAsync(List<OsdEntry> targets, CancellationToken cancellationToken)
+    // Without a manager the answer is unknown, and the purge waits for one too.
+    private async Task<bool> IsAnyStaleAsync(CancellationToken cancellationToken)
     {
-        var groups = await PlacementGroup.ListAsync(ceph, cancellationToken);
-        foreach (
-            var osd in targets.Where(osd => !osd.IsUp && groups.Any(group => PlacementGroup.IsStale(group.States)))
-        )
+        try
         {
-            await ceph.RunAsync(
-                new("osd lost") { ["id"] = osd.Id, ["yes_i_really_mean_it"] = true },
-                cancellationToken
+            return PlacementGroup.IsStale(
+                (await PlacementGroup.ListAsync(ceph, cancellationToken)).SelectMany(group => group.States)
             );
+        }
+        catch (CephException)
+        {
+            return false;
         }
     }
 
@@ -277,11 +291,6 @@ internal sealed class OsdRemover(
         {
             var groups = await PlacementGroup.ListAsync(ceph, cancellationToken);
             var others = Remaining(current).FindAll(o => o.Id != osd.Id);
-            if (!osd.IsUp && groups.Any(group => PlacementGroup.IsStale(group.States)))
-            {
-                return $"{osd.Name} may have the newest writes: start it, or pass --accept-data-loss";
-            }
-
             if (acceptsFewerCopies)
             {
                 await ceph.RunAsync(

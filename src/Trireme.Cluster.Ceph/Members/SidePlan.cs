@@ -1,9 +1,8 @@
 using System.Net;
 using System.Text.Json;
 using Trireme.Cluster.Daemons;
-using Trireme.Cluster.Members;
 
-namespace Trireme.Cluster.Sides;
+namespace Trireme.Cluster.Members;
 
 internal sealed record SideMachine(string Name, string Address, bool IsServer);
 

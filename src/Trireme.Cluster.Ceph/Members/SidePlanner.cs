@@ -1,9 +1,9 @@
 using System.Security.Cryptography;
 using System.Text;
 using Trireme.Api.Volumes;
-using Trireme.Cluster.Members;
+using Trireme.Cluster.Daemons;
 
-namespace Trireme.Cluster.Sides;
+namespace Trireme.Cluster.Members;
 
 /// <summary>Derives the sides from where the disks are, and which of them should win a split. Pure.</summary>
 internal static class SidePlanner
@@ -73,7 +73,7 @@ internal static class SidePlanner
             { IsReady: true, Report.MissingPackages: [_, ..] missing } =>
                 $"{witness.Name} lacks {string.Join(' ', missing)}",
             { IsReady: true, Arbitrates: false } when sides == 2 =>
-                $"{witness.Name} does not answer on TCP port {SideExchange.Port}",
+                $"{witness.Name} does not answer on TCP port {CephConfig.WitnessPort}",
             _ => null,
         };
     }

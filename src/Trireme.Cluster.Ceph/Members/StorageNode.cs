@@ -13,7 +13,7 @@ internal sealed record StorageNode(string Name, string? Zone, bool IsReady, Node
     /// <summary>Whether it is no node, and can only run a monitor.</summary>
     public bool IsWitness { get; init; }
 
-    /// <inheritdoc cref="Sides.WitnessRecord.Arbitrates"/>
+    /// <inheritdoc cref="WitnessRecord.Arbitrates"/>
     public bool Arbitrates { get; init; }
 
     /// <summary>The side that its Node is annotated with.</summary>

@@ -2,9 +2,11 @@ using System.Text.Json;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Volumes;
 using Trireme.Client;
-using Trireme.Cluster.Members;
 
-namespace Trireme.Cluster.Sides;
+namespace Trireme.Cluster.Members;
+
+/// <summary>A witness's report, and the public key for which its assignment is to be encrypted.</summary>
+internal sealed record WitnessNote(NodeReport Report, byte[] Recipient);
 
 /// <summary>A witness's last report, and whether it answers.</summary>
 internal sealed record WitnessRecord(string Name, NodeReport Report, bool IsReady)

@@ -1,7 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
 using System.Security.Cryptography;
-using Trireme.Cluster.Daemons;
 
 namespace Trireme.Cluster.Sides;
 
@@ -30,9 +29,6 @@ internal enum SplitReport : byte
 /// </remarks>
 internal static class SideExchange
 {
-    /// <summary>Within the range that firewalls already pass for Ceph.</summary>
-    public const int Port = CephConfig.LastPort - 2;
-
     private const int NonceBytes = 16;
     private const byte FromNode = 1;
     private const byte FromWitness = 2;

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using Trireme.Api;
+using Trireme.Cluster.Daemons;
 
 namespace Trireme.Cluster.Sides;
 
@@ -16,7 +17,7 @@ internal sealed class SideFilter(TimeProvider time)
     private long _appliedAt;
 
     /// <summary>The ports that stay open, on which the sides find out whether their link works.</summary>
-    public static IReadOnlyList<int> ProbePorts { get; } = [SideExchange.Port, Ports.SupervisorMetrics];
+    public static IReadOnlyList<int> ProbePorts { get; } = [CephConfig.WitnessPort, Ports.SupervisorMetrics];
 
     /// <exception cref="PhaseException">The rules could not be set.</exception>
     public async Task DropAsync(IReadOnlyList<IPAddress> senders, CancellationToken cancellationToken)

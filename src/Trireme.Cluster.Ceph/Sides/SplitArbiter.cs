@@ -3,6 +3,7 @@ using System.Net.Sockets;
 using Microsoft.Extensions.Logging;
 using Trireme.Cluster.Daemons;
 using Trireme.Cluster.Disruptions;
+using Trireme.Cluster.Members;
 using Trireme.Component.Lifetime;
 using Trireme.Primitives;
 
@@ -37,7 +38,7 @@ internal sealed class SplitArbiter(CephDirectory directory, IPAddress address, T
         }
 
         using var listener = new Socket(address.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
-        listener.Bind(new IPEndPoint(address, SideExchange.Port));
+        listener.Bind(new IPEndPoint(address, CephConfig.WitnessPort));
         listener.Listen();
         await Loops.RunTogetherAsync(cancellationToken, stop => AcceptAsync(listener, stop), JudgeAsync);
     }

@@ -1,3 +1,5 @@
+using Trireme.Cluster.Members;
+
 namespace Trireme.Cluster.Sides;
 
 /// <summary>Decides on the witness which side continues when the sides lose each other. It does no I/O.</summary>
@@ -11,6 +13,7 @@ namespace Trireme.Cluster.Sides;
 internal sealed class SplitPolicy(TimeProvider time)
 {
     private const int ToleratedShortSplits = 3;
+    private const int MaxDoublings = 4;
 
     // If each side waits for data of the other, swapping cannot help.
     private const int MaxSwaps = 2;
@@ -23,7 +26,6 @@ internal sealed class SplitPolicy(TimeProvider time)
     // Pods begin to move after 9 s. Before that, a hold would turn a short interruption into a failover.
     private static readonly TimeSpan s_shortSplit = TimeSpan.FromSeconds(7);
     private static readonly TimeSpan s_firstHold = TimeSpan.FromSeconds(30);
-    private static readonly TimeSpan s_longestHold = TimeSpan.FromMinutes(8);
     private static readonly TimeSpan s_relapseWindow = TimeSpan.FromMinutes(10);
     private static readonly TimeSpan s_trial = TimeSpan.FromSeconds(20);
 
@@ -119,8 +121,7 @@ internal sealed class SplitPolicy(TimeProvider time)
     {
         var isTolerated = _holds == 0 && _shortSplits < ToleratedShortSplits;
         var wasShort = isTolerated && time.GetElapsedTime(_decidedAt, linkedAt) < s_shortSplit;
-        var seconds = Math.Min(s_firstHold.TotalSeconds * Math.Pow(2, _holds), s_longestHold.TotalSeconds);
-        return wasShort ? TimeSpan.Zero : TimeSpan.FromSeconds(seconds);
+        return wasShort ? TimeSpan.Zero : s_firstHold * (1 << Math.Min(_holds, MaxDoublings));
     }
 
     private static bool HaveAllReported(SidePlan plan, IEnumerable<Report> reports) =>

@@ -1,6 +1,7 @@
 using System.Net;
 using Microsoft.Extensions.Logging;
 using Trireme.Cluster.Daemons;
+using Trireme.Cluster.Members;
 using Trireme.Component.Reachability;
 using Trireme.Primitives;
 
@@ -72,7 +73,7 @@ internal sealed class SplitWatch(
 
         var isCutOff = !await ReachesAsync(other);
         var address = AddressOf(own.Machines.First(machine => machine.Name == name));
-        var witness = new IPEndPoint(IPAddress.Parse(plan.Witness), SideExchange.Port);
+        var witness = new IPEndPoint(IPAddress.Parse(plan.Witness), CephConfig.WitnessPort);
         var report = isCutOff ? SplitReport.CutOff : SplitReport.ReachesOtherSide;
         var answer = await SideExchange.AskAsync(address, witness, plan.Key, report, time);
         _answeredAt = answer is null ? _answeredAt : time.GetTimestamp();

@@ -8,9 +8,6 @@ using Trireme.Storage.Encryption;
 
 namespace Trireme.Cluster.Sides;
 
-/// <summary>A witness's report, and the public key for which its assignment is to be encrypted.</summary>
-internal sealed record WitnessNote(NodeReport Report, byte[] Recipient);
-
 /// <summary>The keys in etcd through which a witness, which has no API access, takes part in storage.</summary>
 /// <remarks>An assignment holds Ceph's keys, and these entries are not encrypted at rest as Secrets are.</remarks>
 internal sealed class WitnessNotes(IRevisionedStore etcd)

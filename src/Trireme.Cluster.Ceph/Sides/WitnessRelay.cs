@@ -2,6 +2,7 @@ using System.Net;
 using Trireme.Api;
 using Trireme.Api.Volumes;
 using Trireme.Client;
+using Trireme.Cluster.Daemons;
 using Trireme.Cluster.Members;
 
 namespace Trireme.Cluster.Sides;
@@ -22,7 +23,7 @@ internal sealed class WitnessRelay(
 {
     private static readonly TimeSpan s_probeTimeout = TimeSpan.FromSeconds(2);
 
-    /// <returns>Whether there is a witness.</returns>
+    /// <returns>Whether a witness has an assignment.</returns>
     public async Task<bool> RoundAsync(CancellationToken cancellationToken)
     {
         var current = (await notes.ListAsync(cancellationToken))
@@ -30,6 +31,7 @@ internal sealed class WitnessRelay(
             .DistinctBy(witness => witness.Note.Report.Address)
             .OrderBy(witness => witness.Name, StringComparer.Ordinal);
         List<WitnessRecord> records = [];
+        var isAnyAssigned = false;
         foreach (var (name, note) in current)
         {
             var secret = await StorageSecrets.FindAsync(
@@ -40,13 +42,20 @@ internal sealed class WitnessRelay(
             var assignment = StorageSecrets.Read(secret, MembersJson.Default.Assignment);
             if (assignment is not null)
             {
+                isAnyAssigned = true;
                 await notes.AssignAsync(name, note.Recipient, assignment, cancellationToken);
             }
 
             var address = IPAddress.Parse(note.Report.Address);
             var arbitrates =
                 assignment?.Sides is { } plan
-                && await SideExchange.AskAsync(own, new(address, SideExchange.Port), plan.Key, SplitReport.Check, time)
+                && await SideExchange.AskAsync(
+                    own,
+                    new(address, CephConfig.WitnessPort),
+                    plan.Key,
+                    SplitReport.Check,
+                    time
+                )
                     is not null;
             var isReady =
                 arbitrates
@@ -55,6 +64,6 @@ internal sealed class WitnessRelay(
         }
 
         await WitnessRecords.WriteAsync(client, [.. records], cancellationToken);
-        return records.Count > 0;
+        return isAnyAssigned;
     }
 }

@@ -2,7 +2,6 @@ using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Volumes;
 using Trireme.Client;
 using Trireme.Cluster.Members;
-using Trireme.Cluster.Sides;
 
 namespace Trireme.Cluster.StorageSetup;
 

@@ -6,7 +6,6 @@ using Trireme.Client;
 using Trireme.Cluster.Daemons;
 using Trireme.Cluster.Health;
 using Trireme.Cluster.Members;
-using Trireme.Cluster.Sides;
 
 namespace Trireme.Cluster.StorageSetup;
 
@@ -106,17 +105,9 @@ public sealed class StorageAdmin(IApiClient client, TimeProvider time, Action<st
 
         // Lost monitors are only given up together, so each of these requests has to stay.
         var isDeclaredLost = force && disk is null && !IsRunningCeph(found) && witness?.IsReady != true;
-        var isStale = health.Problems.Contains(StorageReport.StaleProblem);
-        if (isDeclaredLost && isStale && !AcceptsDataLoss)
-        {
-            say($"{node} may have the newest writes. Volumes wait for it, unless you add --accept-data-loss");
-        }
-
-        if (
-            isDeclaredLost
-            && !(isStale && AcceptsDataLoss)
-            && health.State is StorageState.Unknown or StorageState.Unavailable
-        )
+        var hasSides = health.CopySets.Any(set => StorageLayout.Of(set.Wanted).HasSides);
+        var isStale = (hasSides || AcceptsDataLoss) && health.Problems.Contains(StorageReport.StaleProblem);
+        if (isDeclaredLost && !isStale && health.State is StorageState.Unknown or StorageState.Unavailable)
         {
             say($"{node} is recorded as lost. Do the same for other lost nodes, then see 'trireme storage status'");
             return false;
@@ -278,7 +269,7 @@ public sealed class StorageAdmin(IApiClient client, TimeProvider time, Action<st
 
         if (fileBytes is { } bytes)
         {
-            await AddFilesAsync(nodes, bytes, settings, cancellationToken);
+            await AddFilesAsync(nodes, bytes, layout, settings, cancellationToken);
         }
 
         var changesLayout = wish.Copies is not null && layout != await LayoutAsync(cancellationToken);
@@ -298,16 +289,25 @@ public sealed class StorageAdmin(IApiClient client, TimeProvider time, Action<st
     private async Task AddFilesAsync(
         List<string> nodes,
         long bytes,
+        StorageLayout layout,
         StorageSettings settings,
         CancellationToken cancellationToken
     )
     {
+        var machines = (await MachinesAsync(cancellationToken)).Where(node => nodes.Contains(node.Metadata.Name!));
+        var sides = StorageLayout.SidesOf(LayoutAdmin.HostsOf(machines, new()));
         List<DiskRequest> requests = [];
         foreach (var node in nodes)
         {
             var report = await AgentAsync(node, cancellationToken);
-            var hasDisk = report.Disks.Any(disk => disk.State is DiskState.Ready or DiskState.Preparing);
-            if (!hasDisk && !settings.Disks.Any(disk => disk.Node == node))
+            var present = report
+                .Disks.Where(disk => disk.State is DiskState.Ready or DiskState.Preparing)
+                .Select(disk => disk.Id);
+            var requested = settings.Disks.Where(disk => disk.Node == node).Select(disk => disk.Id);
+
+            // A machine that is a whole side holds all of that side's copies, each on a disk of its own.
+            var wanted = sides.Exists(side => side.All(host => host.Name == node)) ? layout.CopiesPerDomain : 1;
+            for (var count = present.Union(requested).Count(); count < wanted; count++)
             {
                 requests.Add(await RequestAsync(node, disk => disk with { SizeBytes = bytes }, cancellationToken));
             }
@@ -350,7 +350,7 @@ public sealed class StorageAdmin(IApiClient client, TimeProvider time, Action<st
         );
 
         var needsWitness = asked.Count > 0 && layout.HasSides && !existing.HasSides;
-        var isOptional = wish.Copies is null && hosts.Count >= StorageLayout.Default.Domains;
+        var isOptional = wish.Copies is null && nodes.Count >= StorageLayout.Default.Domains;
         var noWitness = needsWitness
             ? await Layouts.FindWitnessObstacleAsync(nodes, isOptional, cancellationToken)
             : null;
@@ -471,7 +471,7 @@ public sealed class StorageAdmin(IApiClient client, TimeProvider time, Action<st
         if (removal is { IsBlocked: true, IsDone: false })
         {
             await WithdrawAsync(request.HasSameTarget, cancellationToken);
-            var hint = request.Force ? "" : " (--force accepts two copies)";
+            var hint = request.Force ? "" : " (--force accepts fewer copies)";
             throw new PhaseException($"Cannot remove storage from {request.Node}: {removal.Message}{hint}");
         }
 

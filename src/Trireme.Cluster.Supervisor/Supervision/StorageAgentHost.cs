@@ -37,6 +37,9 @@ public sealed class StorageAgentHost(
     private static readonly TimeSpan s_witnessInterval = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan s_noWitnessInterval = TimeSpan.FromSeconds(20);
 
+    // The first leader starts when storage is being enabled, and a witness's first assignment should not wait.
+    private static readonly TimeSpan s_witnessSetup = TimeSpan.FromMinutes(2);
+
     private readonly CephDirectory _ceph = new(directory);
     private readonly ILogger _logger = loggers.CreateLogger("Storage");
     private readonly LoopKeeper _loops = new(time, loggers.CreateLogger("Storage"));
@@ -141,6 +144,7 @@ public sealed class StorageAgentHost(
 
     private async Task RelayWitnessesAsync(IApiClient client, CancellationToken cancellationToken)
     {
+        var started = time.GetTimestamp();
         while (true)
         {
             try
@@ -156,12 +160,9 @@ public sealed class StorageAgentHost(
                 var relay = new WitnessRelay(client, new(etcd), ReadMembers, config.AdvertiseAddress, time);
                 while (true)
                 {
-                    var hasWitness = await relay.RoundAsync(cancellationToken);
-                    await Polling.NextAsync(
-                        hasWitness ? s_witnessInterval : s_noWitnessInterval,
-                        time,
-                        cancellationToken
-                    );
+                    var isUsed =
+                        await relay.RoundAsync(cancellationToken) || time.GetElapsedTime(started) < s_witnessSetup;
+                    await Polling.NextAsync(isUsed ? s_witnessInterval : s_noWitnessInterval, time, cancellationToken);
                 }
             }
             catch (Exception e) when (ExpectedFailure.Is(e))

@@ -96,7 +96,10 @@ public sealed class CableFaults(LabSpec lab)
     /// <summary>Takes back everything. Does nothing where nothing is.</summary>
     /// <exception cref="LabException">The lab has no switch.</exception>
     public Task MendAsync(CancellationToken cancellationToken) =>
-        Task.WhenAll([FilterAsync(Switch, Removal(SwitchTable) + Removal(DistanceTable), cancellationToken), .. lab.Machines.Where(m => File.Exists(FileOf(m.Name))).Select(m => MendMachineAsync(m.Name, cancellationToken))]);
+        Task.WhenAll([
+            FilterAsync(Switch, Removal(SwitchTable) + Removal(DistanceTable), cancellationToken),
+            .. lab.Machines.Where(m => File.Exists(FileOf(m.Name))).Select(m => MendMachineAsync(m.Name, cancellationToken)),
+        ]);
 
     private async Task MendMachineAsync(string machine, CancellationToken cancellationToken)
     {

@@ -29,7 +29,7 @@ internal static class ResetCommand
             {
                 Console.Error.WriteLine(parsed.GetValue(keep)
                     ? "Warning: --keep-membership discards this machine's part of replicated storage without checking for other copies."
-                    : "Warning: replicated volumes keep only two copies if no other node can take this machine's.");
+                    : "Warning: replicated volumes keep fewer copies if no other node can take this machine's.");
             }
 
             if (!parsed.GetValue(force) && !Confirmed(directory.Root))

@@ -1,7 +1,6 @@
 using Trireme.Api.Volumes;
 using Trireme.Cluster.Daemons;
 using Trireme.Cluster.Members;
-using Trireme.Cluster.Sides;
 using Trireme.Cluster.StorageSetup;
 
 namespace Trireme.Volumes.Tests.Sides;

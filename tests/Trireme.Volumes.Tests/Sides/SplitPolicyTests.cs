@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Time.Testing;
+using Trireme.Cluster.Members;
 using Trireme.Cluster.Sides;
 
 namespace Trireme.Volumes.Tests.Sides;
@@ -57,7 +58,7 @@ public sealed class SplitPolicyTests
         Run(2, cutOff: "ab");
         _plan = _plan with { Preferred = "a" };
 
-        Assert.Equal("a", Run(120, cutOff: "ab", hasQuorum: false));
+        Assert.Equal("a", Run(25, cutOff: "ab", hasQuorum: false));
     }
 
     [Fact]
