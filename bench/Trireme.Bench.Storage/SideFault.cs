@@ -15,4 +15,7 @@ internal enum SideFault
 
     /// <summary>A side dies, the other writes and dies, and the first returns.</summary>
     StaleReturn,
+
+    /// <summary>One side loses only the witness.</summary>
+    WitnessLinkBreak,
 }

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Volumes;
 using Trireme.Lab;
 using Trireme.Lab.Cables;
@@ -55,9 +56,19 @@ internal sealed class SideRun(StorageLab storage, SideNetwork network)
     private async Task RunSeedAsync(int seed, SideFault fault, CancellationToken cancellationToken)
     {
         var random = new Random(seed);
-        var pods = await Task.WhenAll(_databases.Select(database => database.AwaitPodAsync(cancellationToken)));
+        var victim = network.Sides[random.Next(2)];
+
+        // The winner of a split is not known before, so each side gets a database, and they alternate.
+        var isSplit = fault is SideFault.LinkBreak or SideFault.OneWayBreak or SideFault.FlappingLink;
+        List<Pod> pods = [];
+        foreach (var (index, database) in _databases.Index())
+        {
+            pods.Add(
+                await PlaceAsync(database, isSplit ? network.Sides[(seed + index) % 2] : victim, cancellationToken)
+            );
+        }
+
         var servers = network.Sides.Select(side => network[side].First(machine => machine.Server).Name).ToList();
-        var victim = SideNetwork.SiteOf(_lab.Spec.Machine(pods[random.Next(pods.Length)].Spec!.NodeName!));
         _clients = [.. _databases.Zip(pods, (database, pod) => new SideClients(database, pod, servers, _clock))];
         _history.AddRange(_clients);
         try
@@ -87,6 +98,22 @@ internal sealed class SideRun(StorageLab storage, SideNetwork network)
         }
     }
 
+    private async Task<Pod> PlaceAsync(Database database, string side, CancellationToken cancellationToken)
+    {
+        var pod = await database.AwaitPodAsync(cancellationToken);
+        if (network[side].Any(machine => machine.Name == pod.Spec!.NodeName))
+        {
+            return pod;
+        }
+
+        string[] others = [.. _lab.Spec.Nodes.Except(network[side]).Select(machine => machine.Name)];
+        await _lab.KubectlAsync(["cordon", .. others], null, cancellationToken);
+        await database.RestartAsync(cancellationToken);
+        pod = await database.AwaitPodAsync(cancellationToken);
+        await _lab.KubectlAsync(["uncordon", .. others], null, cancellationToken);
+        return pod;
+    }
+
     /// <returns>For each database, the time until it served.</returns>
     private async Task<List<TimeSpan>> InjectAsync(SideFault fault, string victim, CancellationToken cancellationToken)
     {
@@ -102,6 +129,10 @@ internal sealed class SideRun(StorageLab storage, SideNetwork network)
                     BothWays(victim, other, SideNetwork.Witness, Way.Host),
                     cancellationToken
                 ),
+                SideFault.WitnessLinkBreak => network.SetAsync(
+                    BothWays(victim, SideNetwork.Witness),
+                    cancellationToken
+                ),
                 SideFault.OneWayBreak => network.SetAsync([(victim, other)], cancellationToken),
                 _ => network.SetAsync(BothWays(victim, other), cancellationToken),
             }
@@ -109,10 +140,14 @@ internal sealed class SideRun(StorageLab storage, SideNetwork network)
         await AwaitServingAsync(start + s_faultDuration - TimeSpan.FromSeconds(5), cancellationToken);
         var outages = _clients.ConvertAll(clients => clients.TimeToServe(start, _clock.Elapsed));
         Report($"serving after {Seconds(outages)}");
-        await AwaitReportAsync("storage is degraded", r => r.State == StorageState.Degraded, cancellationToken);
+        if (fault != SideFault.WitnessLinkBreak)
+        {
+            await AwaitReportAsync("storage is degraded", r => r.State == StorageState.Degraded, cancellationToken);
+        }
+
         switch (fault)
         {
-            case SideFault.WitnessLoss:
+            case SideFault.WitnessLoss or SideFault.WitnessLinkBreak:
                 Expect(_clients.Sum(clients => clients.Failures) == failures, "requests failed without the witness");
                 break;
             case SideFault.LinkBreak or SideFault.OneWayBreak:

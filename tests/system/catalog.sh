@@ -102,7 +102,7 @@ run_soak() { ./test endtoend --soak; }
 run_soak-volumes() { ./test volumes --soak; }
 run_starvation() { "$system/starvation" "$binary" "$lab"; }
 run_storage-faults() { bench/storage faults --binary "$binary"; }
-run_storage-sides() { bench/storage sides --binary "$binary"; bench/storage sides --workers --seeds 14 --binary "$binary"; }
+run_storage-sides() { bench/storage sides --binary "$binary"; bench/storage sides --workers --seeds 16 --binary "$binary"; }
 run_upgrade() { "$system/upgrade-test" --new "$binary"; }
 run_upgrade-older() { "$system/upgrade-test" --old e0803c72 --new "$binary"; }
 run_upgrade-oldest() { "$system/upgrade-test" --old b074c2c3 --new "$binary"; }
@@ -151,7 +151,7 @@ run_storage-lifecycle() {
 run_two-sides() {
   "$system/two-sides-test" "$binary" "$lab"
   trireme up --no-egress --servers 2 --workers 2 --witness --storage
-  KEEP_LAB=1 "$system/two-sides-test" "$binary" "$lab" three
+  KEEP_LAB=1 "$system/two-sides-test" "$binary" "$lab" servers three
 }
 
 run_storage-planted() {
