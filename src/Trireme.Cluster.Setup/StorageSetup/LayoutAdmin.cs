@@ -13,6 +13,15 @@ public sealed record LayoutWish(int? Copies = null)
     public IReadOnlyDictionary<string, int>? Disks { get; init; }
 }
 
+/// <summary>The outcome of looking for a witness that can take the third monitor.</summary>
+internal abstract record WitnessSearch
+{
+    public sealed record Found : WitnessSearch;
+
+    /// <param name="Reason">For the operator: there is none, or what keeps it from running a monitor.</param>
+    public sealed record Unavailable(string Reason) : WitnessSearch;
+}
+
 /// <summary>Chooses the layout of new storage, and changes that of existing storage on request.</summary>
 internal sealed class LayoutAdmin(IApiClient client, TimeProvider time, Action<string> say, TimeSpan timeout)
 {
@@ -51,9 +60,9 @@ internal sealed class LayoutAdmin(IApiClient client, TimeProvider time, Action<s
             && StorageLayout.AreSidesZones(HostsOf(holders, new()));
     }
 
-    /// <summary>Why no witness can take the third monitor, or null if one can. The nodes' agents must be running.</summary>
+    /// <summary>Looks for a witness that can take the third monitor. The nodes' agents must be running.</summary>
     /// <remarks>Unless a witness is optional, this waits for one that may have just joined.</remarks>
-    public async Task<string?> FindWitnessObstacleAsync(
+    public async Task<WitnessSearch> FindWitnessAsync(
         IEnumerable<Node> nodes,
         bool isOptional,
         CancellationToken cancellationToken
@@ -77,7 +86,9 @@ internal sealed class LayoutAdmin(IApiClient client, TimeProvider time, Action<s
             },
             cancellationToken
         );
-        return obstacle ?? (witnesses.Count == 0 ? NoWitness : null);
+        return obstacle is null && witnesses.Count > 0
+            ? new WitnessSearch.Found()
+            : new WitnessSearch.Unavailable(obstacle ?? NoWitness);
     }
 
     /// <summary>Requests another layout, and waits until the pools have it.</summary>

@@ -351,16 +351,14 @@ public sealed class StorageAdmin(IApiClient client, TimeProvider time, Action<st
 
         var needsWitness = asked.Count > 0 && layout.HasSides && !existing.HasSides;
         var isOptional = wish.Copies is null && nodes.Count >= StorageLayout.Default.Domains;
-        var noWitness = needsWitness
-            ? await Layouts.FindWitnessObstacleAsync(nodes, isOptional, cancellationToken)
-            : null;
-        var fallsBack = noWitness is not null && isOptional;
+        var search = needsWitness ? await Layouts.FindWitnessAsync(nodes, isOptional, cancellationToken) : null;
+        var fallsBack = search is WitnessSearch.Unavailable && isOptional;
         layout = fallsBack ? StorageLayout.Default : layout;
         var preflight = StoragePreflight.Of(nodes, force, time.GetUtcNow(), layout);
-        if (noWitness is not null)
+        if (search is WitnessSearch.Unavailable(var reason))
         {
             (fallsBack ? preflight.Warnings : preflight.Errors).Add(
-                $"volumes survive the loss of either side only with a witness, and {noWitness}"
+                $"volumes survive the loss of either side only with a witness, and {reason}"
             );
         }
 
