@@ -2,7 +2,7 @@ using System.Net;
 using Microsoft.Extensions.Logging.Abstractions;
 using Trireme.Api;
 using Trireme.Cluster.Balancing;
-using Trireme.Cluster.Supervision;
+using Trireme.Cluster.Supervision.Processes;
 using Trireme.TestKit;
 
 namespace Trireme.Cluster.Tests;

@@ -1,5 +1,6 @@
 using Trireme.Cluster;
 using Trireme.Cluster.Supervision;
+using Trireme.Cluster.Supervision.Control;
 
 namespace Trireme.Chaos.Faults;
 

@@ -1,5 +1,5 @@
 using Trireme.Cluster.Pki;
-using Trireme.Cluster.Supervision;
+using Trireme.Cluster.Supervision.Certificates;
 
 namespace Trireme.Cluster.Phases;
 

@@ -8,6 +8,7 @@ using Trireme.Cluster.Pki;
 using Trireme.Cluster.Settings;
 using Trireme.Cluster.Snapshots;
 using Trireme.Cluster.Supervision;
+using Trireme.Cluster.Supervision.Certificates;
 
 namespace Trireme.Cluster.Phases;
 

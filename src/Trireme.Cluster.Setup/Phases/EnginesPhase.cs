@@ -2,6 +2,8 @@ using Trireme.Cluster.Disruptions;
 using Trireme.Cluster.Engines;
 using Trireme.Cluster.Membership;
 using Trireme.Cluster.Supervision;
+using Trireme.Cluster.Supervision.Control;
+using Trireme.Cluster.Supervision.Processes;
 using Trireme.Cluster.Upgrades;
 
 namespace Trireme.Cluster.Phases;

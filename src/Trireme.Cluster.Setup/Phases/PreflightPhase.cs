@@ -7,7 +7,7 @@ using Trireme.Api;
 using Trireme.Cluster.Balancing;
 using Trireme.Cluster.Membership;
 using Trireme.Cluster.Preflight;
-using Trireme.Cluster.Supervision;
+using Trireme.Cluster.Supervision.Processes;
 using Trireme.Component.Resources;
 using Trireme.Primitives;
 

@@ -1,5 +1,5 @@
 using Trireme.Cluster.Engines;
-using Trireme.Cluster.Supervision;
+using Trireme.Cluster.Supervision.HostSystem;
 
 namespace Trireme.Cluster.Phases;
 

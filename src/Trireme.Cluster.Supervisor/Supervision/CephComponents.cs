@@ -2,6 +2,7 @@ using System.Net;
 using Trireme.Ceph.Mounts;
 using Trireme.Cluster.Daemons;
 using Trireme.Cluster.Engines;
+using Trireme.Cluster.Supervision.Processes;
 using Trireme.Component.Resources;
 using Trireme.Primitives;
 

@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using Microsoft.Extensions.Logging;
+using Trireme.Cluster.Supervision.Processes;
 
 namespace Trireme.Cluster.Supervision;
 

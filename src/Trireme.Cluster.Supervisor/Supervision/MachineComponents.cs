@@ -7,6 +7,7 @@ using Trireme.Cluster.Members;
 using Trireme.Cluster.Membership;
 using Trireme.Cluster.Pki;
 using Trireme.Cluster.Registries;
+using Trireme.Cluster.Supervision.Processes;
 using Trireme.Cluster.VirtualIp;
 using Trireme.Component.Resources;
 using Trireme.Primitives;

@@ -12,6 +12,7 @@ using Trireme.Cluster.Members;
 using Trireme.Cluster.Membership;
 using Trireme.Cluster.Pki;
 using Trireme.Cluster.Sides;
+using Trireme.Cluster.Supervision.Monitoring;
 using Trireme.Component.Fencing;
 using Trireme.Component.Kernel;
 using Trireme.Component.Lifetime;

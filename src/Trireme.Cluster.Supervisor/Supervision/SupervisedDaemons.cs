@@ -1,4 +1,6 @@
 using Trireme.Cluster.Daemons;
+using Trireme.Cluster.Supervision.Control;
+using Trireme.Cluster.Supervision.Processes;
 
 namespace Trireme.Cluster.Supervision;
 

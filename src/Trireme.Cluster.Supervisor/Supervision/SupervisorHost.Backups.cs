@@ -2,6 +2,8 @@ using Microsoft.Extensions.Logging;
 using Trireme.Client.Events;
 using Trireme.Cluster.Backups;
 using Trireme.Cluster.Pki;
+using Trireme.Cluster.Supervision.Backups;
+using Trireme.Cluster.Supervision.Datastore;
 using Trireme.Cluster.Upgrades;
 
 namespace Trireme.Cluster.Supervision;

@@ -7,6 +7,7 @@ using Trireme.Cluster.Daemons;
 using Trireme.Cluster.Disruptions;
 using Trireme.Cluster.Fencing;
 using Trireme.Cluster.Pki;
+using Trireme.Cluster.Supervision.Processes;
 using Trireme.Component.Lifetime;
 using Trireme.Component.Resources;
 

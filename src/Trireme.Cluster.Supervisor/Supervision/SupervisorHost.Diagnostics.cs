@@ -5,6 +5,7 @@ using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
 using Trireme.Cluster.Diagnostics;
 using Trireme.Cluster.Pki;
+using Trireme.Cluster.Supervision.Monitoring;
 using Trireme.Primitives;
 
 namespace Trireme.Cluster.Supervision;

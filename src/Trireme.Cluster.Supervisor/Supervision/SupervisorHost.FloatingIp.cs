@@ -3,6 +3,7 @@ using Microsoft.Extensions.Logging;
 using Trireme.Client.Events;
 using Trireme.Cluster.Balancing;
 using Trireme.Cluster.Pki;
+using Trireme.Cluster.Supervision.HostSystem;
 using Trireme.Cluster.VirtualIp;
 using Trireme.Component.Lifetime;
 using Trireme.Primitives.Processes;

@@ -1,3 +1,5 @@
+using Trireme.Cluster.Supervision.Networking;
+
 namespace Trireme.Cluster.Supervision;
 
 /// <content>The table of the supervisor's loops.</content>

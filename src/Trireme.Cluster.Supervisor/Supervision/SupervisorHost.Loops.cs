@@ -6,6 +6,9 @@ using Trireme.Cluster.Disruptions;
 using Trireme.Cluster.Images;
 using Trireme.Cluster.Membership;
 using Trireme.Cluster.Pki;
+using Trireme.Cluster.Supervision.Control;
+using Trireme.Cluster.Supervision.Datastore;
+using Trireme.Cluster.Supervision.HostSystem;
 
 namespace Trireme.Cluster.Supervision;
 

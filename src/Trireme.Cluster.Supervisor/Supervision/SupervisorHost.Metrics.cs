@@ -9,6 +9,7 @@ using Trireme.Cluster.Health;
 using Trireme.Cluster.Members;
 using Trireme.Cluster.Notifications;
 using Trireme.Cluster.Pki;
+using Trireme.Cluster.Supervision.Monitoring;
 using Trireme.Component.Lifetime;
 using Trireme.Component.Metrics;
 using Trireme.Primitives;

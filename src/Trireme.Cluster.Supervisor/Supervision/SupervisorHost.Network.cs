@@ -1,5 +1,7 @@
 using Microsoft.Extensions.Logging;
 using Trireme.Cluster.Pki;
+using Trireme.Cluster.Supervision.Networking;
+using Trireme.Cluster.Supervision.Processes;
 using Trireme.Cluster.VirtualIp;
 
 namespace Trireme.Cluster.Supervision;

@@ -7,6 +7,7 @@ using Trireme.Cluster.Manifests;
 using Trireme.Cluster.Pki;
 using Trireme.Cluster.Reconciling;
 using Trireme.Cluster.Settings;
+using Trireme.Cluster.Supervision.Monitoring;
 using Trireme.Cluster.Upgrades;
 using Trireme.Component.Lifetime;
 using Trireme.Primitives;

@@ -1,5 +1,7 @@
 using Microsoft.Extensions.Logging;
 using Trireme.Cluster.Engines;
+using Trireme.Cluster.Supervision.HostSystem;
+using Trireme.Cluster.Supervision.Networking;
 
 namespace Trireme.Cluster.Supervision;
 

@@ -7,6 +7,8 @@ using Trireme.Client.Informers;
 using Trireme.Cluster.Disruptions;
 using Trireme.Cluster.Fencing;
 using Trireme.Cluster.Pki;
+using Trireme.Cluster.Supervision.Processes;
+using Trireme.Cluster.Supervision.Rollouts;
 using Trireme.Component.Fencing;
 
 namespace Trireme.Cluster.Supervision;

@@ -7,6 +7,9 @@ using Trireme.Cluster.Membership;
 using Trireme.Cluster.Pki;
 using Trireme.Cluster.Registries;
 using Trireme.Cluster.Settings;
+using Trireme.Cluster.Supervision.Certificates;
+using Trireme.Cluster.Supervision.Processes;
+using Trireme.Cluster.Supervision.Rollouts;
 using Trireme.Primitives;
 
 namespace Trireme.Cluster.Supervision;

@@ -2,6 +2,9 @@ using Microsoft.Extensions.Logging;
 using Trireme.Cluster.Disruptions;
 using Trireme.Cluster.Pki;
 using Trireme.Cluster.Shutdowns;
+using Trireme.Cluster.Supervision.HostSystem;
+using Trireme.Cluster.Supervision.Processes;
+using Trireme.Cluster.Supervision.Rollouts;
 using Trireme.Component.Fencing;
 using Trireme.Primitives;
 

@@ -3,6 +3,8 @@ using Trireme.Ceph.Mounts;
 using Trireme.Cluster.Clocks;
 using Trireme.Cluster.Daemons;
 using Trireme.Cluster.Members;
+using Trireme.Cluster.Supervision.HostSystem;
+using Trireme.Cluster.Supervision.Processes;
 using Trireme.Component.Mounts;
 using Trireme.Component.Reconciling;
 using Trireme.Primitives;

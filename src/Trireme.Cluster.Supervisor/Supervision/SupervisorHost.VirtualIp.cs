@@ -4,6 +4,8 @@ using System.Security.Cryptography.X509Certificates;
 using Microsoft.Extensions.Logging;
 using Trireme.Cluster.Pki;
 using Trireme.Cluster.Settings;
+using Trireme.Cluster.Supervision.Processes;
+using Trireme.Cluster.Supervision.Rollouts;
 using Trireme.Cluster.VirtualIp;
 using Trireme.Component.Kernel;
 using Trireme.Primitives;

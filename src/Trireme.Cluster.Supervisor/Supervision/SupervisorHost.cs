@@ -7,9 +7,13 @@ using Trireme.Cluster.Channels;
 using Trireme.Cluster.Engines;
 using Trireme.Cluster.Membership;
 using Trireme.Cluster.Settings;
+using Trireme.Cluster.Supervision.Control;
+using Trireme.Cluster.Supervision.Processes;
+using Trireme.Cluster.Supervision.Rollouts;
 using Trireme.Cluster.Upgrades;
 using Trireme.Cluster.VirtualIp;
 using Trireme.Primitives;
+using Signal = Trireme.Cluster.Supervision.Processes.Signal;
 
 namespace Trireme.Cluster.Supervision;
 

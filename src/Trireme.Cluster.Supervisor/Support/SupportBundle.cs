@@ -4,6 +4,7 @@ using Trireme.Cluster.Diagnostics;
 using Trireme.Cluster.Redaction;
 using Trireme.Cluster.Reporting;
 using Trireme.Cluster.Supervision;
+using Trireme.Cluster.Supervision.Monitoring;
 using Trireme.Primitives;
 
 namespace Trireme.Cluster.Support;

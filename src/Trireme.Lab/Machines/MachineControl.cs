@@ -4,7 +4,7 @@ using Trireme.Cluster;
 using Trireme.Cluster.Engines;
 using Trireme.Cluster.Images;
 using Trireme.Cluster.Reboots;
-using Trireme.Cluster.Supervision;
+using Trireme.Cluster.Supervision.Control;
 using Trireme.Component.Resources;
 using Trireme.Lab.Network;
 

@@ -1,5 +1,15 @@
 using System.CommandLine;
 using System.CommandLine.Help;
+using Trireme.Commands.Backup;
+using Trireme.Commands.Checks;
+using Trireme.Commands.Components;
+using Trireme.Commands.Configuration;
+using Trireme.Commands.Diagnostics;
+using Trireme.Commands.Labs;
+using Trireme.Commands.Operations;
+using Trireme.Commands.Repair;
+using Trireme.Commands.Security;
+using Trireme.Commands.Setup;
 using Trireme.Help;
 
 namespace Trireme.Commands;

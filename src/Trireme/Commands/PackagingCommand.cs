@@ -3,7 +3,7 @@ using Trireme.Audit.Machines;
 using Trireme.Cluster;
 using Trireme.Cluster.Engines;
 using Trireme.Cluster.Packaging;
-using Trireme.Cluster.Supervision;
+using Trireme.Cluster.Supervision.HostSystem;
 using Trireme.Output;
 using Trireme.Packaging;
 

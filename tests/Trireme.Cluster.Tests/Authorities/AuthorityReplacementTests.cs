@@ -12,7 +12,7 @@ using Trireme.Cluster.Channels;
 using Trireme.Cluster.Membership;
 using Trireme.Cluster.Pki;
 using Trireme.Cluster.Snapshots;
-using Trireme.Cluster.Supervision;
+using Trireme.Cluster.Supervision.Certificates;
 using Trireme.Cluster.Turns;
 using Trireme.Primitives;
 using Trireme.TestKit;

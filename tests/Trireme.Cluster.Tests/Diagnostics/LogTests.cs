@@ -1,6 +1,6 @@
 using Microsoft.Extensions.Time.Testing;
 using Trireme.Cluster.Diagnostics;
-using Trireme.Cluster.Supervision;
+using Trireme.Cluster.Supervision.Processes;
 using Trireme.Component.Logging;
 using Trireme.TestKit;
 

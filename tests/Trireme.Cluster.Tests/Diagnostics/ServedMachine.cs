@@ -3,7 +3,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
 using Trireme.Cluster.Diagnostics;
 using Trireme.Cluster.Pki;
-using Trireme.Cluster.Supervision;
+using Trireme.Cluster.Supervision.Monitoring;
 using Trireme.TestKit;
 
 namespace Trireme.Cluster.Tests.Diagnostics;

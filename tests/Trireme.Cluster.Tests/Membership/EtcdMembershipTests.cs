@@ -2,7 +2,7 @@ using System.Net;
 using Microsoft.Extensions.Logging.Abstractions;
 using Trireme.Cluster.Membership;
 using Trireme.Cluster.Pki;
-using Trireme.Cluster.Supervision;
+using Trireme.Cluster.Supervision.Processes;
 using Trireme.TestKit;
 using Trireme.TestKit.Engines;
 using Trireme.TestKit.Network;

@@ -1,4 +1,5 @@
 using Trireme.Cluster.Supervision;
+using Trireme.Cluster.Supervision.Rollouts;
 using Trireme.Primitives;
 using Trireme.TestKit;
 

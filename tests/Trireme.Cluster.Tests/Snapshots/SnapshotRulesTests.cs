@@ -1,6 +1,6 @@
 using Trireme.Cluster.Membership;
 using Trireme.Cluster.Snapshots;
-using Trireme.Cluster.Supervision;
+using Trireme.Cluster.Supervision.Backups;
 using Trireme.Storage;
 using Trireme.TestKit;
 

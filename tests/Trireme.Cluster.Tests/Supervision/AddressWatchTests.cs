@@ -2,7 +2,7 @@ using System.Globalization;
 using System.Net;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
-using Trireme.Cluster.Supervision;
+using Trireme.Cluster.Supervision.Networking;
 using Trireme.Primitives;
 using Trireme.TestKit;
 

@@ -2,7 +2,7 @@ using System.Net;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
 using Trireme.Cluster.Pki;
-using Trireme.Cluster.Supervision;
+using Trireme.Cluster.Supervision.Certificates;
 using Trireme.TestKit;
 
 namespace Trireme.Cluster.Tests.Supervision;

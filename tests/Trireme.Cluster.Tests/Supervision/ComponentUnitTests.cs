@@ -1,7 +1,7 @@
 using System.Diagnostics;
 using System.Runtime.CompilerServices;
 using Microsoft.Extensions.Logging.Abstractions;
-using Trireme.Cluster.Supervision;
+using Trireme.Cluster.Supervision.Processes;
 using Trireme.TestKit;
 
 namespace Trireme.Cluster.Tests.Supervision;

@@ -2,7 +2,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
 using Trireme.Api;
 using Trireme.Cluster.Disruptions;
-using Trireme.Cluster.Supervision;
+using Trireme.Cluster.Supervision.Processes;
 using Trireme.Component.Health;
 using Trireme.TestKit;
 using Trireme.TestKit.Containerd;

@@ -1,5 +1,5 @@
 using Trireme.Cluster.Preflight;
-using Trireme.Cluster.Supervision;
+using Trireme.Cluster.Supervision.HostSystem;
 using Trireme.Primitives.Processes;
 using Trireme.TestKit;
 

@@ -3,6 +3,8 @@ using Trireme.Cluster.Balancing;
 using Trireme.Cluster.Engines;
 using Trireme.Cluster.Phases;
 using Trireme.Cluster.Supervision;
+using Trireme.Cluster.Supervision.HostSystem;
+using Trireme.Cluster.Supervision.Processes;
 using Trireme.Component.Resources;
 using Trireme.Primitives;
 using Trireme.TestKit;

@@ -1,7 +1,7 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
 using Trireme.Cluster.Balancing;
-using Trireme.Cluster.Supervision;
+using Trireme.Cluster.Supervision.Datastore;
 using Trireme.TestKit;
 
 namespace Trireme.Cluster.Tests.Supervision;

@@ -2,7 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
-using Trireme.Cluster.Supervision;
+using Trireme.Cluster.Supervision.Datastore;
 using Trireme.TestKit;
 
 namespace Trireme.Cluster.Tests.Supervision;

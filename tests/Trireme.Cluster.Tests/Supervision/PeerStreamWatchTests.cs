@@ -1,7 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using Microsoft.Extensions.Logging.Abstractions;
-using Trireme.Cluster.Supervision;
+using Trireme.Cluster.Supervision.Datastore;
 using Trireme.Component.Kernel;
 using Trireme.TestKit;
 

@@ -5,7 +5,7 @@ using Microsoft.Extensions.Time.Testing;
 using Trireme.Api;
 using Trireme.Cluster.Balancing;
 using Trireme.Cluster.Membership;
-using Trireme.Cluster.Supervision;
+using Trireme.Cluster.Supervision.Networking;
 using Trireme.Primitives;
 using Trireme.TestKit;
 using Trireme.TestKit.Network;

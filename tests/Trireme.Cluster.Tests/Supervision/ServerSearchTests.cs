@@ -5,7 +5,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 using Trireme.Api;
 using Trireme.Cluster.Balancing;
 using Trireme.Cluster.Pki;
-using Trireme.Cluster.Supervision;
+using Trireme.Cluster.Supervision.Networking;
 using Trireme.TestKit;
 using Trireme.TestKit.Network;
 

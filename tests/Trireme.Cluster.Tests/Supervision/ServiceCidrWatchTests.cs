@@ -3,7 +3,7 @@ using System.Net;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
 using Trireme.Api.Models.Networking.V1;
-using Trireme.Cluster.Supervision;
+using Trireme.Cluster.Supervision.Networking;
 using Trireme.TestKit;
 using Trireme.TestKit.Client;
 

@@ -1,6 +1,6 @@
 using System.Net;
 using Trireme.Api.Models.Core.V1;
-using Trireme.Cluster.Supervision;
+using Trireme.Cluster.Supervision.Networking;
 
 namespace Trireme.Cluster.Tests.Supervision;
 

@@ -6,7 +6,7 @@ using Trireme.Client.Events;
 using Trireme.Cluster.Balancing;
 using Trireme.Cluster.Membership;
 using Trireme.Cluster.Pki;
-using Trireme.Cluster.Supervision;
+using Trireme.Cluster.Supervision.Datastore;
 using Trireme.Cluster.Tests.Disruptions;
 using Trireme.Cluster.Tests.Membership;
 using Trireme.Storage.Etcd;

@@ -6,7 +6,8 @@ using Trireme.Api.Models;
 using Trireme.Client.Events;
 using Trireme.Cluster.Disruptions;
 using Trireme.Cluster.Snapshots;
-using Trireme.Cluster.Supervision;
+using Trireme.Cluster.Supervision.Backups;
+using Trireme.Cluster.Supervision.Control;
 using Trireme.TestKit;
 using Trireme.TestKit.Client;
 

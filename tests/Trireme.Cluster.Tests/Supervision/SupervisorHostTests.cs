@@ -1,6 +1,7 @@
 using System.Net;
 using Microsoft.Extensions.Logging;
 using Trireme.Cluster.Supervision;
+using Trireme.Cluster.Supervision.Control;
 using Trireme.Cluster.Upgrades;
 using Trireme.TestKit;
 

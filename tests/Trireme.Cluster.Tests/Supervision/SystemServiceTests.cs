@@ -1,4 +1,4 @@
-using Trireme.Cluster.Supervision;
+using Trireme.Cluster.Supervision.HostSystem;
 
 namespace Trireme.Cluster.Tests.Supervision;
 

@@ -1,6 +1,6 @@
 using System.Globalization;
 using Trireme.Cluster.Reboots;
-using Trireme.Cluster.Supervision;
+using Trireme.Cluster.Supervision.HostSystem;
 using Trireme.Cluster.Turns;
 using Trireme.TestKit;
 

@@ -6,7 +6,7 @@ using Trireme.Cluster.Channels;
 using Trireme.Cluster.Disruptions;
 using Trireme.Cluster.Membership;
 using Trireme.Cluster.Pki;
-using Trireme.Cluster.Supervision;
+using Trireme.Cluster.Supervision.Rollouts;
 using Trireme.Cluster.Tests.Membership;
 using Trireme.Cluster.Turns;
 using Trireme.Storage;

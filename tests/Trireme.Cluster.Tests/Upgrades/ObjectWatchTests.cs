@@ -4,7 +4,7 @@ using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
 using Trireme.Cluster.Channels;
 using Trireme.Cluster.Joining;
-using Trireme.Cluster.Supervision;
+using Trireme.Cluster.Supervision.Certificates;
 using Trireme.Cluster.Upgrades;
 using Trireme.Primitives;
 using Trireme.TestKit;

@@ -1,5 +1,5 @@
 using Trireme.Cluster.Apply;
-using Trireme.Commands;
+using Trireme.Commands.Setup;
 using Trireme.Lab;
 using Trireme.Primitives;
 using Trireme.TestKit;

@@ -6,7 +6,7 @@ using Trireme.Api.Pods;
 using Trireme.Client;
 using Trireme.Client.Configuration;
 using Trireme.Cluster.Reporting;
-using Trireme.Commands;
+using Trireme.Commands.Diagnostics;
 using Trireme.TestKit;
 
 namespace Trireme.Tests.Commands;

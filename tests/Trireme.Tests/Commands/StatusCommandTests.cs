@@ -1,6 +1,6 @@
 using Spectre.Console;
 using Trireme.Cluster.Reporting;
-using Trireme.Commands;
+using Trireme.Commands.Diagnostics;
 
 namespace Trireme.Tests.Commands;
 

@@ -2,7 +2,7 @@ using Trireme.Api.Models.Coordination.V1;
 using Trireme.Api.Timeline;
 using Trireme.Audit.Timeline;
 using Trireme.Cluster;
-using Trireme.Commands;
+using Trireme.Commands.Diagnostics;
 using Trireme.Output;
 
 namespace Trireme.Tests.Commands;

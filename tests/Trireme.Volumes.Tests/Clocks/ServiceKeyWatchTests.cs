@@ -3,7 +3,7 @@ using Trireme.Ceph;
 using Trireme.Cluster.Clocks;
 using Trireme.Cluster.Daemons;
 using Trireme.Cluster.Members;
-using Trireme.Cluster.Supervision;
+using Trireme.Cluster.Supervision.Processes;
 using Trireme.Primitives.Processes;
 using Trireme.TestKit;
 using Trireme.Volumes.Tests.Members;

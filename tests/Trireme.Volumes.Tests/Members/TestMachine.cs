@@ -6,6 +6,7 @@ using Trireme.Cluster;
 using Trireme.Cluster.Daemons;
 using Trireme.Cluster.Members;
 using Trireme.Cluster.Supervision;
+using Trireme.Cluster.Supervision.Processes;
 using Trireme.TestKit;
 
 namespace Trireme.Volumes.Tests.Members;
