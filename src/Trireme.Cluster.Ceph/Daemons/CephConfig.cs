@@ -15,6 +15,10 @@ internal static class CephConfig
     /// <summary>Where a witness settles splits, within the range that firewalls already pass for Ceph.</summary>
     public const int WitnessPort = LastPort - 2;
 
+    /// <summary>The source ports of probes between two sides. Ephemeral ports and the ingress proxy's are lower.</summary>
+    public const int FirstProbePort = 65400;
+    public const int LastProbePort = 65527;
+
     private const string Fixed = """
         auth_allow_insecure_global_id_reclaim = false
         ms_bind_msgr1 = false

@@ -21,6 +21,11 @@ internal sealed class RelayRoutes(AddressFamily family)
         .. from side in new[] { "sport", "dport" }
         from ports in new[] { $"{Ports.CephMonitor}", $"{CephConfig.FirstPort}-{CephConfig.LastPort}" }
         select $"priority {Table} iif lo ipproto 6 {side} {ports} table {Table}",
+        // Probes between two sides must test the link, and not a relay.
+        $"priority {Table + 1} nop",
+        .. from side in new[] { "sport", "dport" }
+        let ports = $"{CephConfig.FirstProbePort}-{CephConfig.LastProbePort}"
+        select $"priority {Table - 1} iif lo ipproto 6 {side} {ports} goto {Table + 1}",
     ];
 
     private IReadOnlyList<RelayRoute>? _applied;

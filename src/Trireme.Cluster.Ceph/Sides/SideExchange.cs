@@ -20,6 +20,9 @@ internal enum SplitReport : byte
 
     /// <summary>Nothing: it only checks that the witness answers.</summary>
     Check,
+
+    /// <summary>The other side answers, but not on Ceph's ports.</summary>
+    StorageBlocked,
 }
 
 /// <summary>A node's report to the witness, and its answer. It needs neither the API nor a quorum.</summary>
@@ -91,22 +94,6 @@ internal static class SideExchange
         catch (Exception error) when (IsBroken(error))
         {
             // The node asks again in its next round.
-        }
-    }
-
-    /// <summary>Whether the machine's kernel answers on a port, if only with a refusal.</summary>
-    public static async Task<bool> IsReachableAsync(IPEndPoint peer, TimeSpan timeout, TimeProvider time)
-    {
-        using var deadline = new CancellationTokenSource(timeout, time);
-        try
-        {
-            using var socket = new Socket(peer.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
-            await socket.ConnectAsync(peer, deadline.Token);
-            return true;
-        }
-        catch (Exception error) when (IsBroken(error))
-        {
-            return error is SocketException { SocketErrorCode: SocketError.ConnectionRefused };
         }
     }
 

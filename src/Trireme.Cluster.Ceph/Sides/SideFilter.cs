@@ -16,9 +16,6 @@ internal sealed class SideFilter(TimeProvider time)
     private string _applied = Script([]);
     private long _appliedAt;
 
-    /// <summary>The ports that stay open, on which the sides find out whether their link works.</summary>
-    public static IReadOnlyList<int> ProbePorts { get; } = [CephConfig.WitnessPort, Ports.SupervisorMetrics];
-
     /// <exception cref="PhaseException">The rules could not be set.</exception>
     public async Task DropAsync(IReadOnlyList<IPAddress> senders, CancellationToken cancellationToken)
     {
@@ -46,7 +43,8 @@ internal sealed class SideFilter(TimeProvider time)
 
         var (match, type) =
             senders[0].AddressFamily == AddressFamily.InterNetwork ? ("ip", "ipv4_addr") : ("ip6", "ipv6_addr");
-        var open = string.Join(", ", ProbePorts.Append(SshPort));
+        var probes = $"{CephConfig.FirstProbePort}-{CephConfig.LastProbePort}";
+        var open = $"{SshPort}, {CephConfig.WitnessPort}, {Ports.SupervisorMetrics}, {probes}";
         return $$"""
             {{Removal}}{{Table}} {
               set senders {

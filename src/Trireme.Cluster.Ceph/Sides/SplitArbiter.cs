@@ -70,7 +70,7 @@ internal sealed class SplitArbiter(CephDirectory directory, IPAddress address, T
         {
             lock (_lock)
             {
-                _policy.Hear(side.Name, server.Name, report == SplitReport.CutOff);
+                _policy.Hear(side.Name, server.Name, report);
             }
 
             _heard.Call();

@@ -6,7 +6,8 @@ namespace Trireme.Cluster.Sides;
 /// <remarks>
 /// While both sides reach the witness, either could form a quorum with it, and etcd and Ceph might choose differently.
 /// The policy names one winner, and the other side is then cut off completely, which every component already handles.
-/// A verdict needs the servers of both sides to say that they reach nobody on the other. It ends when the link works,
+/// A verdict needs the servers of both sides to say that they reach nobody on the other, or those of one side to say
+/// that Ceph's ports are blocked. Only a side that has said so can win. A verdict ends when the link works,
 /// after a hold that doubles with each relapse, or at once if the winner fails. If the winner cannot serve and the
 /// other side may, they swap. Only availability depends on all this: the quorums of etcd and Ceph keep the data safe.
 /// </remarks>
@@ -22,6 +23,9 @@ internal sealed class SplitPolicy(TimeProvider time)
 
     // Ceph's OSDs report each other after 5 s, and the verdict should come first.
     private static readonly TimeSpan s_confirmation = TimeSpan.FromSeconds(0.5);
+
+    // A lossy link fails single probes of a port, but not several in a row.
+    private static readonly TimeSpan s_blockConfirmation = TimeSpan.FromSeconds(1.5);
 
     // Pods begin to move after 9 s. Before that, a hold would turn a short interruption into a failover.
     private static readonly TimeSpan s_shortSplit = TimeSpan.FromSeconds(7);
@@ -45,9 +49,9 @@ internal sealed class SplitPolicy(TimeProvider time)
     /// <summary>Why <see cref="Winner"/> last changed.</summary>
     public string Cause { get; private set; } = "";
 
-    /// <summary>Takes in a server's report on whether it reaches any machine of the other side.</summary>
-    public void Hear(string side, string server, bool isCutOff) =>
-        _reports[server] = new(side, isCutOff, time.GetTimestamp());
+    /// <summary>Takes in a server's report on its link to the other side.</summary>
+    public void Hear(string side, string server, SplitReport link) =>
+        _reports[server] = new(side, link, time.GetTimestamp());
 
     /// <param name="plan">With two sides.</param>
     /// <param name="hasQuorum">Whether the witness is part of both quorums. It matters only while there is a winner.</param>
@@ -71,24 +75,49 @@ internal sealed class SplitPolicy(TimeProvider time)
 
     private void Watch(SidePlan plan, List<Report> reports, bool mayBegin)
     {
-        var isSplit = HaveAllReported(plan, reports) && reports.TrueForAll(report => report.IsCutOff);
-        _splitSince = isSplit ? _splitSince ?? time.GetTimestamp() : null;
+        var candidates = FindCandidates(plan, reports);
+        _splitSince = candidates.Count > 0 ? _splitSince ?? time.GetTimestamp() : null;
+        var isPartial = reports.Exists(report => report.Link == SplitReport.StorageBlocked);
 
         // When a side returns from a full isolation, the first report of each still says that it is cut off.
-        var repeated = reports.Where(report => report.At > _splitSince);
-        if (!mayBegin || !HasLasted(_splitSince, s_confirmation) || !HaveAllReported(plan, repeated))
+        var isRepeated = candidates.TrueForAll(side =>
+            reports.Exists(report => report.Side == side && report.At > _splitSince)
+        );
+        if (!mayBegin || !isRepeated || !HasLasted(_splitSince, isPartial ? s_blockConfirmation : s_confirmation))
         {
             return;
         }
 
         var recent = _previous is var (winner, at) && time.GetElapsedTime(at) < s_relapseWindow ? winner : null;
         (_shortSplits, _holds) = recent is null ? (0, 0) : (_shortSplits, _holds);
-        string?[] choices = [plan.Preferred, recent, plan.Sides[0].Name];
+        string?[] choices = [plan.Preferred, recent, .. candidates];
         _swaps = 0;
         Decide(
-            choices.First(choice => plan.Sides.Any(side => side.Name == choice))!,
-            "the sides cannot reach each other"
+            choices.OfType<string>().First(candidates.Contains),
+            isPartial ? "Ceph's ports are blocked between the sides" : "the sides cannot reach each other"
         );
+    }
+
+    /// <summary>The sides that may win; none without a split.</summary>
+    private static List<string> FindCandidates(SidePlan plan, List<Report> reports)
+    {
+        var cutOff = SidesWhereAll(report => report.IsCutOff);
+        if (cutOff.Count == plan.Sides.Length)
+        {
+            return cutOff;
+        }
+
+        // A firewall may block one direction only. The other side then notices nothing, and is not known to be alive.
+        var blocked = SidesWhereAll(report => report.Link == SplitReport.StorageBlocked);
+        return plan.Preferred is null || blocked.Contains(plan.Preferred) ? blocked : [];
+
+        List<string> SidesWhereAll(Func<Report, bool> holds) =>
+            [
+                .. from side in plan.Sides
+                let own = reports.FindAll(report => report.Side == side.Name)
+                where own.Count > 0 && own.All(holds)
+                select side.Name,
+            ];
     }
 
     private void Review(SidePlan plan, string winner, List<Report> reports, bool hasQuorum)
@@ -124,9 +153,6 @@ internal sealed class SplitPolicy(TimeProvider time)
         return wasShort ? TimeSpan.Zero : s_firstHold * (1 << Math.Min(_holds, MaxDoublings));
     }
 
-    private static bool HaveAllReported(SidePlan plan, IEnumerable<Report> reports) =>
-        plan.Sides.All(side => reports.Any(report => report.Side == side.Name));
-
     private bool HasLasted(long? since, TimeSpan duration) => since is { } at && time.GetElapsedTime(at) >= duration;
 
     private void Decide(string winner, string cause)
@@ -141,5 +167,8 @@ internal sealed class SplitPolicy(TimeProvider time)
         (Winner, Cause) = (null, cause);
     }
 
-    private sealed record Report(string Side, bool IsCutOff, long At);
+    private sealed record Report(string Side, SplitReport Link, long At)
+    {
+        public bool IsCutOff => Link != SplitReport.ReachesOtherSide;
+    }
 }

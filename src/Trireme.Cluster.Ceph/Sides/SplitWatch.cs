@@ -12,19 +12,27 @@ namespace Trireme.Cluster.Sides;
 internal sealed class SplitWatch(
     CephDirectory directory,
     string name,
+    IPAddress address,
     Func<IEnumerable<IPAddress>> unreachablePeers,
     TimeProvider time,
     ILogger logger
 )
 {
-    private const int ProbedMachines = 5;
+    private const int MaxSuspectPorts = 8;
     private static readonly TimeSpan s_restInterval = TimeSpan.FromSeconds(3);
     private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(0.25);
-    private static readonly TimeSpan s_probeTimeout = TimeSpan.FromSeconds(0.4);
+    private static readonly TimeSpan s_stallInterval = TimeSpan.FromSeconds(0.9);
     private static readonly TimeSpan s_answerLifetime = TimeSpan.FromSeconds(4);
 
     private readonly SideFilter _filter = new(time);
     private readonly SideFile _standing = new(SideFile.DefaultPath, time);
+    private readonly LinkProbe _probe = new(time);
+    private readonly StalledConnections _connections = new(address.AddressFamily);
+    private List<IPEndPoint> _stalled = [];
+    private long _stallsReadAt;
+
+    // Kept until they pass again, because Ceph closes the connections that showed them.
+    private List<int> _blockedPorts = [];
     private SplitVerdict _verdict;
     private long _answeredAt = time.GetTimestamp();
 
@@ -33,7 +41,8 @@ internal sealed class SplitWatch(
         while (true)
         {
             var hasSides = File.Exists(directory.Sides);
-            if (_verdict != SplitVerdict.None || (hasSides && unreachablePeers().Any()))
+            var hasSymptoms = hasSides && (unreachablePeers().Any() || StalledCephPeers().Count > 0);
+            if (hasSymptoms || _verdict != SplitVerdict.None || _blockedPorts.Count > 0)
             {
                 await RoundAsync(cancellationToken);
             }
@@ -48,7 +57,7 @@ internal sealed class SplitWatch(
 
     private void Rest()
     {
-        _answeredAt = time.GetTimestamp();
+        (_answeredAt, _blockedPorts) = (time.GetTimestamp(), []);
         _standing.Write(SideStanding.Connected);
     }
 
@@ -65,16 +74,18 @@ internal sealed class SplitWatch(
 
         var other = plan.OtherThan(own.Name);
         var servers = other.Machines.Where(machine => machine.IsServer).Select(AddressOf);
-        if (_verdict == SplitVerdict.None && servers.Except(unreachablePeers()).Any())
+        var hasLostServers = !servers.Except(unreachablePeers()).Any();
+        var stalled = StalledCephPeers().Where(peer => other.Addresses().Contains(peer.Address));
+        List<int> suspects = [.. _blockedPorts.Union(stalled.Select(peer => peer.Port)).Take(MaxSuspectPorts)];
+        if (_verdict == SplitVerdict.None && !hasLostServers && !LinkProbe.IsOutage(suspects.Count))
         {
             Rest();
             return;
         }
 
-        var isCutOff = !await ReachesAsync(other);
-        var address = AddressOf(own.Machines.First(machine => machine.Name == name));
+        var report = await _probe.TestAsync(address, other, suspects);
+        _blockedPorts = report == SplitReport.StorageBlocked ? suspects : [];
         var witness = new IPEndPoint(IPAddress.Parse(plan.Witness), CephConfig.WitnessPort);
-        var report = isCutOff ? SplitReport.CutOff : SplitReport.ReachesOtherSide;
         var answer = await SideExchange.AskAsync(address, witness, plan.Key, report, time);
         _answeredAt = answer is null ? _answeredAt : time.GetTimestamp();
         var isWitnessSilent = time.GetElapsedTime(_answeredAt) > s_answerLifetime;
@@ -84,7 +95,7 @@ internal sealed class SplitWatch(
             verdict switch
             {
                 SplitVerdict.Lost => SideStanding.Excluded,
-                _ when isWitnessSilent && isCutOff => SideStanding.Alone,
+                _ when isWitnessSilent && report == SplitReport.CutOff => SideStanding.Alone,
                 _ => SideStanding.Connected,
             }
         );
@@ -92,14 +103,18 @@ internal sealed class SplitWatch(
 
     private static IPAddress AddressOf(SideMachine machine) => IPAddress.Parse(machine.Address);
 
-    // The failure detector cannot tell: its verdicts outlast a fault, and the filter drops its probes.
-    private async Task<bool> ReachesAsync(Side side)
+    private List<IPEndPoint> StalledCephPeers()
     {
-        var probes =
-            from machine in side.Machines.OrderByDescending(machine => machine.IsServer).Take(ProbedMachines)
-            from port in SideFilter.ProbePorts
-            select SideExchange.IsReachableAsync(new(AddressOf(machine), port), s_probeTimeout, time);
-        return (await Task.WhenAll(probes)).Contains(true);
+        if (time.GetElapsedTime(_stallsReadAt) >= s_stallInterval)
+        {
+            _stallsReadAt = time.GetTimestamp();
+            _stalled =
+            [
+                .. _connections.Read().Where(peer => peer.Port is >= CephConfig.FirstPort and < CephConfig.WitnessPort),
+            ];
+        }
+
+        return _stalled;
     }
 
     private async Task FollowAsync(SplitVerdict verdict, List<IPAddress> others, CancellationToken cancellationToken)

@@ -59,7 +59,12 @@ internal sealed class WitnessRelay(
                     is not null;
             var isReady =
                 arbitrates
-                || await SideExchange.IsReachableAsync(new(address, Ports.SupervisorMetrics), s_probeTimeout, time);
+                || await LinkProbe.IsReachableAsync(
+                    new(own, 0),
+                    new(address, Ports.SupervisorMetrics),
+                    s_probeTimeout,
+                    time
+                );
             records.Add(new(name, note.Report, isReady) { Arbitrates = arbitrates });
         }
 

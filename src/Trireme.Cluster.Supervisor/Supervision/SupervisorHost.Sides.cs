@@ -22,6 +22,7 @@ public sealed partial class SupervisorHost
         await new SplitWatch(
             new(_directory),
             _config.Name,
+            _config.AdvertiseAddress,
             () => verdicts.Current.UnreachableHosts,
             _time,
             _logger

@@ -34,9 +34,35 @@ public sealed class SplitPolicyTests
     public void One_late_report_of_a_returning_side_is_no_split()
     {
         Run(20, cutOff: "a");
-        _policy.Hear("b", "b", isCutOff: true);
+        _policy.Hear("b", "b", SplitReport.CutOff);
 
         Assert.Null(Run(2, cutOff: "a"));
+    }
+
+    [Theory]
+    [InlineData("ab", null, "a")]
+    [InlineData("ab", "b", "b")]
+    [InlineData("b", null, "b")]
+    [InlineData("b", "a", null)]
+    public void Blocked_ports_are_settled_for_a_side_that_reports_them_unless_the_other_has_the_data(
+        string blocked,
+        string? preferred,
+        string? winner
+    )
+    {
+        _plan = _plan with { Preferred = preferred };
+
+        Assert.Null(Run(1, blocked: blocked));
+        Assert.Equal(winner, Run(1, blocked: blocked));
+    }
+
+    [Fact]
+    public void A_verdict_lasts_while_one_side_finds_ports_blocked()
+    {
+        Run(2, blocked: "b");
+
+        Assert.Equal("b", Run(600, linked: "a", blocked: "b"));
+        Assert.Null(Run(31, linked: "ab"));
     }
 
     [Fact]
@@ -117,20 +143,27 @@ public sealed class SplitPolicyTests
         string cutOff = "",
         string linked = "",
         bool hasQuorum = true,
-        bool mayBegin = true
+        bool mayBegin = true,
+        string blocked = ""
     )
     {
         for (var step = 0; step < seconds * 4; step++)
         {
             _time.Advance(TimeSpan.FromSeconds(0.25));
-            foreach (var side in cutOff + linked)
-            {
-                _policy.Hear($"{side}", $"{side}", cutOff.Contains(side, StringComparison.Ordinal));
-            }
-
+            Hear(cutOff, SplitReport.CutOff);
+            Hear(linked, SplitReport.ReachesOtherSide);
+            Hear(blocked, SplitReport.StorageBlocked);
             _policy.Step(_plan, hasQuorum, mayBegin);
         }
 
         return _policy.Winner;
+    }
+
+    private void Hear(string sides, SplitReport report)
+    {
+        foreach (var side in sides)
+        {
+            _policy.Hear($"{side}", $"{side}", report);
+        }
     }
 }
