@@ -23,7 +23,7 @@ var existing = new Option<string>("--lab")
     Recursive = true,
 };
 var seconds = Count("--seconds", "Duration of each measurement", 20);
-var seeds = Count("--seeds", "Number of seeds, with one fault each", 50);
+var seeds = Count("--seeds", "Number of seeds", 50);
 var first = Count("--first", "First seed", 1);
 var only = new Option<Fault?>("--fault") { Description = "Inject only this fault" };
 
@@ -51,12 +51,14 @@ faults.SetAction(
 
 var workers = new Option<bool>("--workers") { Description = "Give each side a worker beside its server" };
 var onlySide = new Option<SideFault?>("--fault") { Description = "Inject only this fault" };
+var sequences = new Option<bool>("--sequences") { Description = "Inject overlapping faults, drawn from each seed" };
 var sides = new Command("sides", "The same with two sides and a distant witness; a missed time fails too")
 {
     seeds,
     first,
     workers,
     onlySide,
+    sequences,
 };
 sides.SetAction(
     (parsed, cancellationToken) =>
@@ -74,7 +76,9 @@ sides.SetAction(
             await using var network = new SideNetwork(lab);
             var run = new SideRun(new StorageLab(lab, parsed.GetRequiredValue(image)), network);
             var range = Enumerable.Range(parsed.GetValue(first), parsed.GetValue(seeds));
-            return await run.RunAsync(range, parsed.GetValue(onlySide), cancellationToken);
+            return parsed.GetValue(sequences)
+                ? await run.RunSequencesAsync(range, cancellationToken)
+                : await run.RunAsync(range, parsed.GetValue(onlySide), cancellationToken);
         })
 );
 

@@ -18,4 +18,11 @@ internal enum SideFault
 
     /// <summary>One side loses only the witness.</summary>
     WitnessLinkBreak,
+
+    /// <summary>A firewall between the sides drops what is sent to Ceph's ports.</summary>
+    CephBlocked,
+    CephBlockedOneWay,
+
+    /// <summary>It passes only Ceph's ports.</summary>
+    OnlyCephPasses,
 }

@@ -12,6 +12,7 @@ internal sealed class SideNetwork(BenchLab lab) : IAsyncDisposable
 
     private readonly CableFaults _cables = new(lab.Spec);
     private readonly Dictionary<(string Machine, string Site), FrameRelay> _relays = [];
+    private readonly HashSet<string> _filtered = [];
     private readonly ILookup<string, LabMachine> _sites = lab.Spec.Machines.ToLookup(SiteOf);
 
     public const string Witness = "witness";
@@ -23,21 +24,22 @@ internal sealed class SideNetwork(BenchLab lab) : IAsyncDisposable
     public static string SiteOf(LabMachine machine) => machine.Witness ? Witness : machine.Zone;
 
     /// <summary>Carries all traffic between sites, except on these ways. Call it again after a power cut.</summary>
-    public async Task SetAsync(IReadOnlyList<(string From, string To)> cuts, CancellationToken cancellationToken)
+    public async Task SetAsync(IReadOnlyList<Cut> cuts, CancellationToken cancellationToken)
     {
         await _cables.PassAsync(cancellationToken);
-        if (cuts.Count > 0)
+        if (cuts.Where(cut => cut.Traffic == Traffic.All).ToList() is [_, ..] complete)
         {
-            var ways = cuts.SelectMany(cut => Way.Towards(NamesOf(cut.From), NamesOf(cut.To)));
+            var ways = complete.SelectMany(cut => Way.Towards(NamesOf(cut.From), NamesOf(cut.To)));
             await _cables.DropAsync(ways, Frames.All, cancellationToken);
         }
 
         foreach (var machine in lab.Spec.Machines)
         {
+            await FilterAsync(machine, cuts, cancellationToken);
             foreach (var site in _sites.Where(site => site.Key != SiteOf(machine)))
             {
                 var key = (machine.Name, site.Key);
-                var isOpen = lab.Host.Machine(machine.Name).IsOn && !cuts.Contains((SiteOf(machine), site.Key));
+                var isOpen = lab.Host.Machine(machine.Name).IsOn && !cuts.Contains(new(SiteOf(machine), site.Key));
                 if (!isOpen && _relays.Remove(key, out var relay))
                 {
                     await relay.DisposeAsync();
@@ -64,6 +66,36 @@ internal sealed class SideNetwork(BenchLab lab) : IAsyncDisposable
         {
             await relay.DisposeAsync();
         }
+    }
+
+    // The relays carry whole ways, so single ports are dropped where they arrive.
+    private async Task FilterAsync(LabMachine machine, IReadOnlyList<Cut> cuts, CancellationToken cancellationToken)
+    {
+        var partial = cuts.Where(cut => cut.To == SiteOf(machine) && cut.Traffic != Traffic.All).ToList();
+        var isNeeded = _filtered.Remove(machine.Name) || partial.Count > 0;
+        if (!isNeeded || !lab.Host.Machine(machine.Name).IsOn)
+        {
+            return;
+        }
+
+        var drops =
+            from cut in partial
+            from sender in _sites[cut.From]
+            from match in MatchesOf(cut.Traffic)
+            select (sender, match);
+        await _cables.DropOnArrivalAsync(machine.Name, drops, cancellationToken);
+        if (partial.Count > 0)
+        {
+            _filtered.Add(machine.Name);
+        }
+    }
+
+    private static string[] MatchesOf(Traffic traffic)
+    {
+        const string Ports = StorageLab.CephPorts;
+        return traffic == Traffic.Ceph
+            ? [$"tcp dport {Ports}"]
+            : [$"tcp dport != {Ports} tcp sport != {Ports}", "meta l4proto udp"];
     }
 
     private IEnumerable<string> NamesOf(string site) => site == Way.Host ? [site] : _sites[site].Select(m => m.Name);

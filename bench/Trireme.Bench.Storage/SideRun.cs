@@ -7,7 +7,7 @@ using Trireme.Lab.Cables;
 namespace Trireme.Bench.Storage;
 
 /// <summary>Fails the sides, their link and the witness, while clients write to PostgreSQL on RBD and on CephFS.</summary>
-internal sealed class SideRun(StorageLab storage, SideNetwork network)
+internal sealed partial class SideRun(StorageLab storage, SideNetwork network)
 {
     private static readonly TimeSpan s_outageLimit = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan s_stallLimit = TimeSpan.FromSeconds(10);
@@ -29,18 +29,43 @@ internal sealed class SideRun(StorageLab storage, SideNetwork network)
 
     /// <returns>Whether every time was within its limit.</returns>
     /// <exception cref="LabException">Data was lost, stale or written twice. The databases are kept.</exception>
-    public async Task<bool> RunAsync(IEnumerable<int> seeds, SideFault? only, CancellationToken cancellationToken)
+    public Task<bool> RunAsync(IEnumerable<int> seeds, SideFault? only, CancellationToken cancellationToken)
+    {
+        var faults = Enum.GetValues<SideFault>();
+        return RunEachAsync(
+            ["Seed", "Fault", "Side", "Serves after: RBD, CephFS", "Stall at the return: RBD, CephFS"],
+            seeds,
+            (seed, token) => RunSeedAsync(seed, only ?? faults[(seed - 1) % faults.Length], token),
+            cancellationToken
+        );
+    }
+
+    private async Task<bool> RunEachAsync(
+        string[] columns,
+        IEnumerable<int> seeds,
+        Func<int, CancellationToken, Task> run,
+        CancellationToken cancellationToken
+    )
     {
         await storage.PrepareAsync(cancellationToken);
         await Task.WhenAll(_databases.Select(database => database.DeployAsync(cancellationToken)));
         await network.SetAsync([], cancellationToken);
-        Console.WriteLine("| Seed | Fault | Side | Serves after: RBD, CephFS | Stall at the return: RBD, CephFS |");
-        Console.WriteLine("|---|---|---|---|---|");
+        await storage.AwaitHealthyAsync(cancellationToken);
+        Console.WriteLine($"| {string.Join(" | ", columns)} |");
+        Console.WriteLine($"|{string.Concat(columns.Select(_ => "---|"))}");
         foreach (var seed in seeds)
         {
-            var faults = Enum.GetValues<SideFault>();
-            await storage.AwaitHealthyAsync(cancellationToken);
-            await RunSeedAsync(seed, only ?? faults[(seed - 1) % faults.Length], cancellationToken);
+            try
+            {
+                await run(seed, cancellationToken);
+            }
+            finally
+            {
+                await Task.WhenAll(_clients.Select(clients => clients.DisposeAsync().AsTask()));
+            }
+
+            _clients.ForEach(clients => clients.CheckSingleWriter());
+            _clients = [];
             await VerifyAsync(cancellationToken);
         }
 
@@ -59,43 +84,56 @@ internal sealed class SideRun(StorageLab storage, SideNetwork network)
         var victim = network.Sides[random.Next(2)];
 
         // The winner of a split is not known before, so each side gets a database, and they alternate.
-        var isSplit = fault is SideFault.LinkBreak or SideFault.OneWayBreak or SideFault.FlappingLink;
+        await ConnectAsync(
+            index => IsSplit(fault) ? network.Sides[(seed + index) % 2] : victim,
+            random.Next(10, 60),
+            cancellationToken
+        );
+        Report($"seed {seed}: {fault} of {victim}");
+        var outages = await InjectAsync(fault, victim, cancellationToken);
+        var returned = _clock.Elapsed;
+        await ApplyAsync(new([], [], []), cancellationToken);
+
+        // One fault shows the hold to its end. Each further split would double it.
+        if (IsSplit(fault) && fault != SideFault.LinkBreak)
+        {
+            await EndHoldAsync(cancellationToken);
+        }
+
+        await storage.AwaitHealthyAsync(cancellationToken);
+        await AwaitServingAsync(_clock.Elapsed, cancellationToken);
+        var stalls = _clients.ConvertAll(clients => clients.LongestGap(returned, _clock.Elapsed));
+        Console.WriteLine($"| {seed} | {fault} | {victim} | {Seconds(outages)} | {Seconds(stalls)} |");
+        Expect(outages.Max() <= s_outageLimit, $"seed {seed} served after {Seconds(outages)}");
+
+        // There, the side that returns last is the only one that can serve.
+        var mayStall = fault == SideFault.StaleReturn;
+        Expect(mayStall || stalls.Max() <= s_stallLimit, $"seed {seed} stalled for {Seconds(stalls)}");
+    }
+
+    private static bool IsSplit(SideFault fault) =>
+        fault
+            is SideFault.LinkBreak
+                or SideFault.OneWayBreak
+                or SideFault.FlappingLink
+                or SideFault.CephBlocked
+                or SideFault.CephBlockedOneWay
+                or SideFault.OnlyCephPasses;
+
+    /// <summary>Puts each database on a side, and waits until its clients have written.</summary>
+    private async Task ConnectAsync(Func<int, string> sideOf, int commits, CancellationToken cancellationToken)
+    {
         List<Pod> pods = [];
         foreach (var (index, database) in _databases.Index())
         {
-            pods.Add(
-                await PlaceAsync(database, isSplit ? network.Sides[(seed + index) % 2] : victim, cancellationToken)
-            );
+            pods.Add(await PlaceAsync(database, sideOf(index), cancellationToken));
         }
 
         var servers = network.Sides.Select(side => network[side].First(machine => machine.Server).Name).ToList();
         _clients = [.. _databases.Zip(pods, (database, pod) => new SideClients(database, pod, servers, _clock))];
         _history.AddRange(_clients);
-        try
-        {
-            var commits = random.Next(10, 60);
-            await Task.WhenAll(_clients.Select(clients => clients.AwaitAllAsync(commits, cancellationToken)));
-            Report(
-                $"seed {seed}: {fault} of {victim}; pods on {string.Join(", ", pods.Select(p => p.Spec!.NodeName))}"
-            );
-            var outages = await InjectAsync(fault, victim, cancellationToken);
-            var returned = _clock.Elapsed;
-            await RepairAsync(cancellationToken);
-            await storage.AwaitHealthyAsync(cancellationToken);
-            await AwaitServingAsync(_clock.Elapsed, cancellationToken);
-            var stalls = _clients.ConvertAll(clients => clients.LongestGap(returned, _clock.Elapsed));
-            Console.WriteLine($"| {seed} | {fault} | {victim} | {Seconds(outages)} | {Seconds(stalls)} |");
-            Expect(outages.Max() <= s_outageLimit, $"seed {seed} served after {Seconds(outages)}");
-
-            // There, the side that returns last is the only one that can serve.
-            var mayStall = fault == SideFault.StaleReturn;
-            Expect(mayStall || stalls.Max() <= s_stallLimit, $"seed {seed} stalled for {Seconds(stalls)}");
-            _clients.ForEach(clients => clients.CheckSingleWriter());
-        }
-        finally
-        {
-            await Task.WhenAll(_clients.Select(clients => clients.DisposeAsync().AsTask()));
-        }
+        await Task.WhenAll(_clients.Select(clients => clients.AwaitAllAsync(commits, cancellationToken)));
+        Report($"pods on {string.Join(", ", pods.Select(pod => pod.Spec!.NodeName))}");
     }
 
     private async Task<Pod> PlaceAsync(Database database, string side, CancellationToken cancellationToken)
@@ -120,23 +158,21 @@ internal sealed class SideRun(StorageLab storage, SideNetwork network)
         var other = network.Sides.Single(side => side != victim);
         var failures = _clients.Sum(clients => clients.Failures);
         var start = _clock.Elapsed;
-        await (
-            fault switch
-            {
-                SideFault.PowerCut or SideFault.StaleReturn => PowerOffAsync(victim, cancellationToken),
-                SideFault.WitnessLoss => PowerOffAsync(SideNetwork.Witness, cancellationToken),
-                SideFault.Isolation => network.SetAsync(
-                    BothWays(victim, other, SideNetwork.Witness, Way.Host),
-                    cancellationToken
-                ),
-                SideFault.WitnessLinkBreak => network.SetAsync(
-                    BothWays(victim, SideNetwork.Witness),
-                    cancellationToken
-                ),
-                SideFault.OneWayBreak => network.SetAsync([(victim, other)], cancellationToken),
-                _ => network.SetAsync(BothWays(victim, other), cancellationToken),
-            }
-        );
+        var link = Cut.BothWays(victim, other);
+        var toWitness = Cut.BothWays(victim, SideNetwork.Witness);
+        SideStep step = fault switch
+        {
+            SideFault.PowerCut or SideFault.StaleReturn => new([victim], [], []),
+            SideFault.WitnessLoss => new([SideNetwork.Witness], [], []),
+            SideFault.Isolation => new([], [], [.. link, .. toWitness, .. Cut.BothWays(victim, Way.Host)]),
+            SideFault.WitnessLinkBreak => new([], [], toWitness),
+            SideFault.OneWayBreak => new([], [], [new(victim, other)]),
+            SideFault.CephBlocked => new([], [], Cut.BothWays(victim, other, Traffic.Ceph)),
+            SideFault.CephBlockedOneWay => new([], [], [new(victim, other, Traffic.Ceph)]),
+            SideFault.OnlyCephPasses => new([], [], Cut.BothWays(victim, other, Traffic.AllButCeph)),
+            _ => new([], [], link),
+        };
+        await ApplyAsync(step, cancellationToken);
         await AwaitServingAsync(start + s_faultDuration - TimeSpan.FromSeconds(5), cancellationToken);
         var outages = _clients.ConvertAll(clients => clients.TimeToServe(start, _clock.Elapsed));
         Report($"serving after {Seconds(outages)}");
@@ -150,11 +186,11 @@ internal sealed class SideRun(StorageLab storage, SideNetwork network)
             case SideFault.WitnessLoss or SideFault.WitnessLinkBreak:
                 Expect(_clients.Sum(clients => clients.Failures) == failures, "requests failed without the witness");
                 break;
-            case SideFault.LinkBreak or SideFault.OneWayBreak:
-                await FindWinnerAsync(cancellationToken);
-                break;
             case SideFault.FlappingLink:
-                await FlapAsync(BothWays(victim, other), cancellationToken);
+                await FlapAsync(link, cancellationToken);
+                break;
+            case var _ when IsSplit(fault):
+                await FindWinnerAsync(cancellationToken);
                 break;
             case SideFault.StaleReturn:
                 await ReturnStaleAsync(victim, other, cancellationToken);
@@ -164,7 +200,7 @@ internal sealed class SideRun(StorageLab storage, SideNetwork network)
         return outages;
     }
 
-    private async Task FlapAsync(List<(string, string)> link, CancellationToken cancellationToken)
+    private async Task FlapAsync(List<Cut> link, CancellationToken cancellationToken)
     {
         var (winner, start) = (await FindWinnerAsync(cancellationToken), _clock.Elapsed);
         using var timer = new PeriodicTimer(TimeSpan.FromSeconds(8));
@@ -182,9 +218,9 @@ internal sealed class SideRun(StorageLab storage, SideNetwork network)
 
     private async Task ReturnStaleAsync(string stale, string current, CancellationToken cancellationToken)
     {
-        await PowerOffAsync(current, cancellationToken);
+        await ApplyAsync(new([stale, current], [], []), cancellationToken);
         var off = _clock.Elapsed;
-        await PowerOnAsync(stale, cancellationToken);
+        await ApplyAsync(new([current], [], []), cancellationToken);
         await AwaitReportAsync(
             "storage says why it waits",
             report => report.State == StorageState.Unavailable && report.Problems.Contains(StorageReport.StaleProblem),
@@ -237,27 +273,6 @@ internal sealed class SideRun(StorageLab storage, SideNetwork network)
         return holders;
     }
 
-    private async Task PowerOffAsync(string site, CancellationToken cancellationToken)
-    {
-        await StorageLab.CutPowerAsync([.. network[site].Select(m => _lab.Host.Machine(m.Name))], cancellationToken);
-        await network.SetAsync([], cancellationToken);
-    }
-
-    private async Task PowerOnAsync(string site, CancellationToken cancellationToken)
-    {
-        var off = network[site].Select(machine => _lab.Host.Machine(machine.Name)).Where(machine => !machine.IsOn);
-        await Task.WhenAll(off.Select(machine => machine.PowerOnAsync(cancellationToken)));
-        await network.SetAsync([], cancellationToken);
-    }
-
-    private async Task RepairAsync(CancellationToken cancellationToken)
-    {
-        foreach (var site in network.Sides.Append(SideNetwork.Witness))
-        {
-            await PowerOnAsync(site, cancellationToken);
-        }
-    }
-
     private Task AwaitServingAsync(TimeSpan since, CancellationToken cancellationToken) =>
         Task.WhenAll(_clients.Select(clients => clients.AwaitServingAsync(since, _clock, cancellationToken)));
 
@@ -273,9 +288,6 @@ internal sealed class SideRun(StorageLab storage, SideNetwork network)
             CommitChecks.AllStored(clients.Key.Name, [.. clients.SelectMany(each => each.Commits)], stored);
         }
     }
-
-    private static List<(string, string)> BothWays(string site, params string[] others) =>
-        [.. others.SelectMany(other => new[] { (site, other), (other, site) })];
 
     private static string Seconds(IEnumerable<TimeSpan> times) =>
         string.Join(", ", times.Select(time => $"{time.TotalSeconds:0.0} s"));

@@ -9,7 +9,7 @@ namespace Trireme.Bench.Storage;
 internal sealed class StorageLab(BenchLab lab, FileInfo image)
 {
     private const string PartitionTable = "table inet bench-partition";
-    private const string CephPorts = "{ 3300, 6800-7300 }";
+    public const string CephPorts = "{ 3300, 6800-7300 }";
 
     public BenchLab Lab => lab;
 
