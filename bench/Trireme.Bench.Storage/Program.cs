@@ -64,6 +64,8 @@ sides.SetAction(
     (parsed, cancellationToken) =>
         ExitCodeAsync(async () =>
         {
+            // This process carries the lab's frames. Clients that time out must not take all of its threads.
+            ThreadPool.SetMinThreads(32, 32);
             var workerCount = parsed.GetValue(workers) ? 2 : 0;
             await using var lab = await OpenAsync(
                 parsed,
