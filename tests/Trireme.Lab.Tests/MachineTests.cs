@@ -111,6 +111,26 @@ public sealed class MachineTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_power_cut_ends_a_pod_that_the_machine_has_frozen()
+    {
+        var machine = _lab.Machine("server-3");
+        var pod = ControlGroups.NameOf(_lab.Spec.Name, "server-3") + "/pod";
+        const string StartPod = """
+            group=/sys/fs/cgroup; [ -e $group/cgroup.controllers ] || group=$group/freezer
+            mkdir $group/pod; sleep 4322 > /dev/null 2>&1 & echo $! > $group/pod/cgroup.procs
+            """;
+        await machine.RunAsync(["sh", "-ec", StartPod], Cancelled);
+        await ControlGroups.Host.FreezeAsync(pod, Cancelled);
+        Assert.NotEmpty(ControlGroups.Host.ProcessesOf(pod));
+
+        await machine.PowerOffAsync(Cancelled);
+
+        Assert.Empty(ControlGroups.Host.ProcessesOf(pod));
+        await machine.PowerOnAsync(Cancelled);
+        Assert.False(ControlGroups.Host.IsFrozen(pod));
+    }
+
+    [Fact]
     public async Task Two_commands_that_switch_a_machine_on_start_one_machine()
     {
         await _lab.Machine("server-3").PowerOffAsync(Cancelled);

@@ -131,6 +131,10 @@ internal sealed partial class ControlGroups(string root, bool unified)
     public string ThawScript(string group) =>
         unified ? $"echo 0 > {root}/{group}/cgroup.freeze" : $"echo THAWED > {root}/freezer/{group}/freezer.state";
 
+    /// <summary>Also thaws the pods that a machine has frozen. On cgroup v1 they would outlive it, and freeze their successors.</summary>
+    public string ThawAllScript(string group) =>
+        unified ? ThawScript(group) : $"for state in $(find {root}/freezer/{group} -name freezer.state); do echo THAWED > $state; done";
+
     /// <summary>Whether the group's processes are halted.</summary>
     public bool IsFrozen(string group)
     {

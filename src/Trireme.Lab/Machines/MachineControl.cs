@@ -37,7 +37,7 @@ public sealed class MachineControl(LabStore store, LabSpec lab, LabMachine machi
 
     private string Group => ControlGroups.NameOf(lab.Name, machine.Name);
 
-    private string PowerCutScript => PowerCut.Script(DataDirectory, Groups.ThawScript(Group));
+    private string PowerCutScript => PowerCut.Script(DataDirectory, Groups.ThawAllScript(Group));
 
     /// <summary>The disk of its own that it may have.</summary>
     public MachineDisk Disk => new(_hostSide, DataDirectory, Groups, Group) { SizeBytes = lab.Size?.DiskBytes ?? MachineDisk.DefaultBytes };
@@ -67,7 +67,7 @@ public sealed class MachineControl(LabStore store, LabSpec lab, LabMachine machi
         }
 
         // What the last power cut could not take along, halted or not, is no part of the machine that starts now.
-        await Groups.ThawAsync(Group, cancellationToken);
+        await HostCommand.TryShellAsync(Groups.ThawAllScript(Group), cancellationToken);
         await Groups.KillAsync(Group, cancellationToken);
         if (lab.Size?.DiskBytes is not null && !Disk.Exists)
         {
@@ -137,7 +137,7 @@ public sealed class MachineControl(LabStore store, LabSpec lab, LabMachine machi
     {
         await CutPowerAsync(cancellationToken);
         await Disk.ReleaseAsync(cancellationToken);
-        await Groups.ThawAsync(Group, cancellationToken);
+        await HostCommand.TryShellAsync(Groups.ThawAllScript(Group), cancellationToken);
         await Groups.KillAsync(Group, cancellationToken);
         await HostCommand.TryShellAsync(
             $"for i in 1 2 3; do grep -F ' {_hostSide}/' /proc/self/mountinfo | cut -d' ' -f5 | sort -r | xargs -r -n1 umount -l; done 2>/dev/null",
