@@ -25,4 +25,7 @@ internal enum SideFault
 
     /// <summary>It passes only Ceph's ports.</summary>
     OnlyCephPasses,
+
+    /// <summary>It rejects what is sent to them, with an ICMP error.</summary>
+    CephRejected,
 }

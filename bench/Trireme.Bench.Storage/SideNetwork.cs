@@ -78,24 +78,27 @@ internal sealed class SideNetwork(BenchLab lab) : IAsyncDisposable
             return;
         }
 
-        var drops =
+        var filters =
             from cut in partial
             from sender in _sites[cut.From]
-            from match in MatchesOf(cut.Traffic)
-            select (sender, match);
-        await _cables.DropOnArrivalAsync(machine.Name, drops, cancellationToken);
+            from rule in RulesOf(cut.Traffic)
+            select (sender, rule);
+        await _cables.FilterArrivalsAsync(machine.Name, filters, cancellationToken);
         if (partial.Count > 0)
         {
             _filtered.Add(machine.Name);
         }
     }
 
-    private static string[] MatchesOf(Traffic traffic)
+    private static string[] RulesOf(Traffic traffic)
     {
         const string Ports = StorageLab.CephPorts;
-        return traffic == Traffic.Ceph
-            ? [$"tcp dport {Ports}"]
-            : [$"tcp dport != {Ports} tcp sport != {Ports}", "meta l4proto udp"];
+        return traffic switch
+        {
+            Traffic.Ceph => [$"tcp dport {Ports} drop"],
+            Traffic.CephRejected => [$"tcp dport {Ports} reject"],
+            _ => [$"tcp dport != {Ports} tcp sport != {Ports} drop", "meta l4proto udp drop"],
+        };
     }
 
     private IEnumerable<string> NamesOf(string site) => site == Way.Host ? [site] : _sites[site].Select(m => m.Name);

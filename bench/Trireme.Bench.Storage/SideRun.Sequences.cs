@@ -31,7 +31,14 @@ internal sealed partial class SideRun
         Report($"seed {seed}: repair");
         var repaired = _clock.Elapsed;
         await ApplyAsync(new([], [], []), cancellationToken);
-        await AwaitServingAsync(repaired, cancellationToken);
+        var serving = AwaitServingAsync(repaired, cancellationToken);
+        if (await Task.WhenAny(serving, Task.Delay(s_recoveryLimit, TimeProvider.System, cancellationToken)) != serving)
+        {
+            Report(await _lab.KubectlAsync(["get", "nodes,pods", "-o", "wide"], null, cancellationToken));
+            Report((await storage.ReadReportAsync(cancellationToken)).Summary);
+        }
+
+        await serving;
         await EndHoldAsync(cancellationToken);
         await storage.AwaitHealthyAsync(cancellationToken);
         await AwaitServingAsync(repaired, cancellationToken);

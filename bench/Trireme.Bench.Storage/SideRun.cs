@@ -118,6 +118,7 @@ internal sealed partial class SideRun(StorageLab storage, SideNetwork network)
                 or SideFault.FlappingLink
                 or SideFault.CephBlocked
                 or SideFault.CephBlockedOneWay
+                or SideFault.CephRejected
                 or SideFault.OnlyCephPasses;
 
     /// <summary>Puts each database on a side, and waits until its clients have written.</summary>
@@ -169,6 +170,7 @@ internal sealed partial class SideRun(StorageLab storage, SideNetwork network)
             SideFault.OneWayBreak => new([], [], [new(victim, other)]),
             SideFault.CephBlocked => new([], [], Cut.BothWays(victim, other, Traffic.Ceph)),
             SideFault.CephBlockedOneWay => new([], [], [new(victim, other, Traffic.Ceph)]),
+            SideFault.CephRejected => new([], [], Cut.BothWays(victim, other, Traffic.CephRejected)),
             SideFault.OnlyCephPasses => new([], [], Cut.BothWays(victim, other, Traffic.AllButCeph)),
             _ => new([], [], link),
         };

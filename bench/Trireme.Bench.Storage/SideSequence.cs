@@ -6,6 +6,9 @@ internal enum Traffic
 
     /// <summary>What is sent to Ceph's ports.</summary>
     Ceph,
+
+    /// <summary>The same, answered with an ICMP error.</summary>
+    CephRejected,
     AllButCeph,
 }
 

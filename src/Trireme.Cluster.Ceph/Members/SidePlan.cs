@@ -4,7 +4,10 @@ using Trireme.Cluster.Daemons;
 
 namespace Trireme.Cluster.Members;
 
-internal sealed record SideMachine(string Name, string Address, bool IsServer);
+internal sealed record SideMachine(string Name, string Address, bool IsServer)
+{
+    public bool HasDisks { get; init; }
+}
 
 /// <summary>A zone, or a single machine.</summary>
 internal sealed record Side(string Name, SideMachine[] Machines)

@@ -35,7 +35,10 @@ internal static class SidePlanner
                     .Where(node => node is { IsWitness: false, Report: not null })
                     .Where(node => (areZones ? node.Zone : node.Name) == side)
                     .OrderBy(node => node.Name, StringComparer.Ordinal)
-                    .Select(node => new SideMachine(node.Name, node.Report!.Address, node.IsServer)),
+                    .Select(node => new SideMachine(node.Name, node.Report!.Address, node.IsServer)
+                    {
+                        HasDisks = hosts.Exists(host => host.Name == node.Name),
+                    }),
             ];
     }
 

@@ -24,8 +24,8 @@ internal sealed class SplitPolicy(TimeProvider time)
     // Ceph's OSDs report each other after 5 s, and the verdict should come first.
     private static readonly TimeSpan s_confirmation = TimeSpan.FromSeconds(0.5);
 
-    // A lossy link fails single probes of a port, but not several in a row.
-    private static readonly TimeSpan s_blockConfirmation = TimeSpan.FromSeconds(1.5);
+    // A lossy link fails single probes, but not several in a row.
+    private static readonly TimeSpan s_lossTolerance = TimeSpan.FromSeconds(1.5);
 
     // Pods begin to move after 9 s. Before that, a hold would turn a short interruption into a failover.
     private static readonly TimeSpan s_shortSplit = TimeSpan.FromSeconds(7);
@@ -36,6 +36,7 @@ internal sealed class SplitPolicy(TimeProvider time)
     private readonly Dictionary<string, Report> _reports = [];
     private long? _splitSince;
     private long? _linkedSince;
+    private long? _unlinkedSince;
     private long? _failingSince;
     private long _decidedAt;
     private (string Winner, long At)? _previous;
@@ -83,7 +84,7 @@ internal sealed class SplitPolicy(TimeProvider time)
         var isRepeated = candidates.TrueForAll(side =>
             reports.Exists(report => report.Side == side && report.At > _splitSince)
         );
-        if (!mayBegin || !isRepeated || !HasLasted(_splitSince, isPartial ? s_blockConfirmation : s_confirmation))
+        if (!mayBegin || !isRepeated || !HasLasted(_splitSince, isPartial ? s_lossTolerance : s_confirmation))
         {
             return;
         }
@@ -125,7 +126,16 @@ internal sealed class SplitPolicy(TimeProvider time)
         var loser = plan.OtherThan(winner).Name;
         var isLinked = reports.Count > 0 && !reports.Exists(report => report.IsCutOff);
         var isFailing = !hasQuorum || plan.Needed == loser;
-        _linkedSince = isLinked ? _linkedSince ?? time.GetTimestamp() : null;
+        _unlinkedSince = isLinked ? null : _unlinkedSince ?? time.GetTimestamp();
+        if (isLinked)
+        {
+            _linkedSince ??= time.GetTimestamp();
+        }
+        else if (HasLasted(_unlinkedSince, s_lossTolerance))
+        {
+            _linkedSince = null;
+        }
+
         _failingSince = isFailing ? _failingSince ?? time.GetTimestamp() : null;
         var cannotServe = HasLasted(_failingSince, s_trial);
         var mayLoserServe = plan.Needed == loser || (_swaps == 0 && plan.Preferred != winner);
@@ -133,7 +143,7 @@ internal sealed class SplitPolicy(TimeProvider time)
         {
             Release($"side {winner} has failed");
         }
-        else if (_linkedSince is { } since && (cannotServe || HasLasted(since, HoldAfter(since))))
+        else if (isLinked && _linkedSince is { } since && (cannotServe || HasLasted(since, HoldAfter(since))))
         {
             (_shortSplits, _holds) =
                 HoldAfter(since) == TimeSpan.Zero ? (_shortSplits + 1, _holds) : (_shortSplits, _holds + 1);
@@ -158,7 +168,7 @@ internal sealed class SplitPolicy(TimeProvider time)
     private void Decide(string winner, string cause)
     {
         (Winner, Cause, _decidedAt) = (winner, cause, time.GetTimestamp());
-        (_splitSince, _linkedSince, _failingSince) = (null, null, null);
+        (_splitSince, _linkedSince, _unlinkedSince, _failingSince) = (null, null, null, null);
     }
 
     private void Release(string cause)

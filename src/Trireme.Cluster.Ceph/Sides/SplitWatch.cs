@@ -26,13 +26,10 @@ internal sealed class SplitWatch(
 
     private readonly SideFilter _filter = new(time);
     private readonly SideFile _standing = new(SideFile.DefaultPath, time);
-    private readonly LinkProbe _probe = new(time);
+    private readonly LinkProbe _probe = new(address, time);
     private readonly StalledConnections _connections = new(address.AddressFamily);
     private List<IPEndPoint> _stalled = [];
     private long _stallsReadAt;
-
-    // Kept until they pass again, because Ceph closes the connections that showed them.
-    private List<int> _blockedPorts = [];
     private SplitVerdict _verdict;
     private long _answeredAt = time.GetTimestamp();
 
@@ -42,7 +39,7 @@ internal sealed class SplitWatch(
         {
             var hasSides = File.Exists(directory.Sides);
             var hasSymptoms = hasSides && (unreachablePeers().Any() || StalledCephPeers().Count > 0);
-            if (hasSymptoms || _verdict != SplitVerdict.None || _blockedPorts.Count > 0)
+            if (hasSymptoms || _verdict != SplitVerdict.None)
             {
                 await RoundAsync(cancellationToken);
             }
@@ -57,7 +54,7 @@ internal sealed class SplitWatch(
 
     private void Rest()
     {
-        (_answeredAt, _blockedPorts) = (time.GetTimestamp(), []);
+        _answeredAt = time.GetTimestamp();
         _standing.Write(SideStanding.Connected);
     }
 
@@ -76,15 +73,18 @@ internal sealed class SplitWatch(
         var servers = other.Machines.Where(machine => machine.IsServer).Select(AddressOf);
         var hasLostServers = !servers.Except(unreachablePeers()).Any();
         var stalled = StalledCephPeers().Where(peer => other.Addresses().Contains(peer.Address));
-        List<int> suspects = [.. _blockedPorts.Union(stalled.Select(peer => peer.Port)).Take(MaxSuspectPorts)];
+        List<int> suspects = [.. stalled.Select(peer => peer.Port).Distinct().Take(MaxSuspectPorts)];
         if (_verdict == SplitVerdict.None && !hasLostServers && !LinkProbe.IsOutage(suspects.Count))
         {
             Rest();
             return;
         }
 
-        var report = await _probe.TestAsync(address, other, suspects);
-        _blockedPorts = report == SplitReport.StorageBlocked ? suspects : [];
+        // During a verdict Ceph closes its connections, but every machine with a disk uses the first ports.
+        var report = await _probe.TestAsync(
+            other,
+            [.. suspects.Union([CephConfig.FirstPort, CephConfig.FirstPort + 1])]
+        );
         var witness = new IPEndPoint(IPAddress.Parse(plan.Witness), CephConfig.WitnessPort);
         var answer = await SideExchange.AskAsync(address, witness, plan.Key, report, time);
         _answeredAt = answer is null ? _answeredAt : time.GetTimestamp();

@@ -178,7 +178,8 @@ public static partial class ActionTable
             },
             new("Cut one of two sides off", "guides/two-sides.md#when-the-sides-lose-each-other")
             {
-                Evidence = "The servers of both sides reach the witness, and no machine of the other side",
+                Evidence =
+                    "Both sides reach the witness but not each other, or one finds Ceph's ports on the other blocked",
                 Check = "If the winner forms no quorum or lacks current data for 20 s, the sides swap",
                 WayBack = "It ends when the link works or the winner fails; its rules expire after 10 s",
                 Deadline = "30 s after the link is back, and up to 8 minutes after relapses",

@@ -76,11 +76,11 @@ public sealed class CableFaults(LabSpec lab)
     public Task BlockAsync(string machine, int port, CancellationToken cancellationToken) => FilterAsync(
         FileOf(PortOf(machine)), Chain(MachineTable, "output", [$"tcp dport {port} drop"]) + Chain(MachineTable, "input", [$"tcp sport {port} drop"]), cancellationToken);
 
-    /// <summary>Replaces the machine's own faults: it drops what these senders send or forward, where an nft match holds. That also hits delayed frames.</summary>
+    /// <summary>Replaces the machine's own faults: it applies an nft rule to what each sender sends or forwards. That also hits delayed frames.</summary>
     /// <exception cref="LabException">The lab has no such machine, or it is off.</exception>
-    public Task DropOnArrivalAsync(string machine, IEnumerable<(LabMachine Sender, string Match)> drops, CancellationToken cancellationToken)
+    public Task FilterArrivalsAsync(string machine, IEnumerable<(LabMachine Sender, string Rule)> filters, CancellationToken cancellationToken)
     {
-        var rules = drops.Select(drop => $"ether saddr {_network.MacOf(drop.Sender)} {drop.Match} drop");
+        var rules = filters.Select(filter => $"ether saddr {_network.MacOf(filter.Sender)} {filter.Rule}");
         return FilterAsync(FileOf(PortOf(machine)), Removal(MachineTable) + Chain(MachineTable, "prerouting", rules), cancellationToken);
     }
 

@@ -1,12 +1,19 @@
 using System.Net;
 using System.Net.Sockets;
+using Trireme.Api;
 using Trireme.Cluster.Members;
 using Trireme.Cluster.Sides;
 
 namespace Trireme.Volumes.Tests.Sides;
 
-public sealed class LinkProbeTests
+public sealed class LinkProbeTests : IDisposable
 {
+    private static readonly int[] s_cephPorts = [16800, 16801];
+
+    private readonly List<Socket> _sockets = [];
+
+    public void Dispose() => _sockets.ForEach(socket => socket.Dispose());
+
     [Theory]
     [InlineData("0200630A", "10.99.0.2")]
     [InlineData("000099FD000000000000000002000000", "fd99::2")]
@@ -24,42 +31,59 @@ public sealed class LinkProbeTests
     }
 
     [Theory]
-    [InlineData(1, false, false)]
-    [InlineData(2, false, true)]
-    [InlineData(2, true, false)]
-    public async Task Storage_is_blocked_if_several_ports_are_silent_on_the_whole_side(
-        int silentPorts,
-        bool hasWorkingMachine,
-        bool isBlocked
+    [InlineData("blocked", "StorageBlocked")]
+    [InlineData("one-port-blocked", "ReachesOtherSide")]
+    [InlineData("blocked working", "ReachesOtherSide")]
+    [InlineData("blocked diskless-working", "StorageBlocked")]
+    [InlineData("blocked dead", "StorageBlocked")]
+    [InlineData("dead diskless-blocked", "ReachesOtherSide")]
+    [InlineData("source-ports-filtered", "ReachesOtherSide")]
+    [InlineData("dead dead", "CutOff")]
+    public async Task Storage_is_blocked_if_its_ports_are_silent_on_each_live_machine_with_disks(
+        string machines,
+        string expected
     )
     {
-        var (own, peer) = (IPAddress.Parse("127.70.0.1"), IPAddress.Parse("127.70.0.2"));
-        SideMachine[] machines = [new("a", $"{peer}", true), new("b", "127.70.0.3", false)];
-        List<Socket> sockets = [];
-        try
-        {
-            List<int> ports = [.. Enumerable.Range(0, silentPorts).Select(_ => Silence(peer, sockets))];
-            var side = new Side("s", hasWorkingMachine ? machines : machines[..1]);
+        var side = new Side("s", [.. machines.Split(' ').Select(Machine)]);
 
-            var report = await new LinkProbe(TimeProvider.System).TestAsync(own, side, ports);
+        var report = await new LinkProbe(IPAddress.Parse("127.70.0.1"), TimeProvider.System).TestAsync(
+            side,
+            s_cephPorts
+        );
 
-            Assert.Equal(isBlocked ? SplitReport.StorageBlocked : SplitReport.ReachesOtherSide, report);
-        }
-        finally
+        Assert.Equal(expected, $"{report}");
+    }
+
+    private SideMachine Machine(string kind, int index)
+    {
+        var address = IPAddress.Parse($"127.70.0.{index + 2}");
+        int[] silent = kind switch
         {
-            sockets.ForEach(socket => socket.Dispose());
+            "dead" => [Ports.SupervisorMetrics, Ports.Kubelet, .. s_cephPorts],
+            "source-ports-filtered" => [Ports.Kubelet, .. s_cephPorts],
+            "blocked" or "diskless-blocked" => s_cephPorts,
+            "one-port-blocked" => s_cephPorts[..1],
+            _ => [],
+        };
+        foreach (var port in silent)
+        {
+            Silence(new(address, port));
         }
+
+        return new(kind, $"{address}", IsServer: true)
+        {
+            HasDisks = !kind.StartsWith("diskless", StringComparison.Ordinal),
+        };
     }
 
     // The kernel drops what comes for a listener whose queue is full.
-    private static int Silence(IPAddress address, List<Socket> sockets)
+    private void Silence(IPEndPoint endpoint)
     {
-        var listener = new Socket(address.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
-        var client = new Socket(address.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
-        sockets.AddRange(listener, client);
-        listener.Bind(new IPEndPoint(address, 0));
+        var listener = new Socket(endpoint.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
+        var client = new Socket(endpoint.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
+        _sockets.AddRange(listener, client);
+        listener.Bind(endpoint);
         listener.Listen(0);
-        client.Connect(listener.LocalEndPoint!);
-        return ((IPEndPoint)listener.LocalEndPoint!).Port;
+        client.Connect(endpoint);
     }
 }

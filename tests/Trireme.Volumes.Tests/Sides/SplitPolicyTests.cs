@@ -66,6 +66,19 @@ public sealed class SplitPolicyTests
     }
 
     [Fact]
+    public void Single_lost_probes_do_not_prolong_the_hold()
+    {
+        Run(20, cutOff: "ab");
+        for (var loss = 0; loss < 9; loss++)
+        {
+            Run(2, linked: "ab");
+            Assert.Equal("a", Run(1, cutOff: "a", linked: "b"));
+        }
+
+        Assert.Null(Run(4, linked: "ab"));
+    }
+
+    [Fact]
     public void A_pause_begins_no_verdict() => Assert.Null(Run(60, cutOff: "ab", mayBegin: false));
 
     [Fact]
