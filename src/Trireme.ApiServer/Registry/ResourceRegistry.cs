@@ -84,6 +84,7 @@ public sealed partial class ResourceRegistry : IResourceRegistry
         _trashKeeper = new TrashKeeper(trash, this, options.TrashBytesMax, _reserve.TryTakeSpare, time, loggers.CreateLogger<TrashKeeper>())
         {
             WarningsOf = new UndoWarnings(this, room.Measure, options.TrashBytesMax, time).Of,
+            HasRoomForDataRecord = _reserve.TryTakeOrdinary,
         };
         _objects = new ResourceStore(store, commits, admission, room, _reserve, names, options.NewUid, time, options.StoreRoot) { FeatureGates = options.FeatureGates, Trash = _trashKeeper };
         _writes = new WriteHandlers(_objects, _reads, time);

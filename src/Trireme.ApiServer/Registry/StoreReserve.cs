@@ -83,9 +83,14 @@ internal sealed class StoreReserve(StoreSpace? space, Func<long> changedBytes, T
     }
 
     /// <summary>Takes room for something that the cluster can do without; false from five sixths of <see cref="StoreSpace.MaxBytes"/> on, which is 75 % of etcd's quota.</summary>
-    public bool TryTakeSpare(long bytes)
+    public bool TryTakeSpare(long bytes) => TryTake(bytes, space?.MaxBytes / 6 * 5);
+
+    /// <summary>Takes room for as long as ordinary writes get it.</summary>
+    public bool TryTakeOrdinary(long bytes) => TryTake(bytes, space?.MaxBytes);
+
+    private bool TryTake(long bytes, long? limit)
     {
-        var hasRoom = space is null || Volatile.Read(ref _used) < space.MaxBytes / 6 * 5;
+        var hasRoom = limit is null || Volatile.Read(ref _used) < limit;
         Interlocked.Add(ref _used, hasRoom ? bytes : 0);
         return hasRoom;
     }

@@ -17,6 +17,9 @@ internal sealed record KeptCopy(string Id, string Owner, CopyKind Kind, Revision
 
     /// <summary>The UID of its owner. A namespace that is created again has another one.</summary>
     public string? OwnerUid { get; init; }
+
+    /// <summary>The same in the copies of all attempts at one deletion; null if the copy is unreadable.</summary>
+    public string? DeletionId { get; init; }
 }
 
 /// <summary>Chooses what leaves a trash that is too large. docs/decisions/trash.md has the reasons.</summary>
@@ -27,6 +30,19 @@ internal static class TrashBudget
 
     /// <summary>How much of the trash a namespace can take from the others.</summary>
     public static long ShareOf(long limit, bool isDeleted) => limit / (isDeleted ? 2 : 4);
+
+    /// <summary>A volume's data is erased when its record leaves, or if its claim has left before.</summary>
+    public static bool HoldsData(CopyKind kind, long bytes) =>
+        kind == CopyKind.Volume || (kind == CopyKind.Claim && bytes <= MaxDataRecordBytes);
+
+    /// <summary>The copies of attempts that failed and were repeated. A restore uses only the last one.</summary>
+    public static List<KeptCopy> FindSuperseded(IEnumerable<KeptCopy> copies) =>
+        [
+            .. copies
+                .Where(copy => copy.DeletionId is not null)
+                .GroupBy(copy => copy.DeletionId)
+                .SelectMany(attempts => attempts.OrderBy(copy => copy.Revision).SkipLast(1)),
+        ];
 
     /// <summary>No more copies than are needed for the rest to fit.</summary>
     public static List<KeptCopy> ChooseToDrop(IReadOnlyList<KeptCopy> copies, long limit)
@@ -64,9 +80,7 @@ internal static class TrashBudget
         return dropped;
     }
 
-    // A volume's data is erased when its record leaves, or if its claim has left before.
-    private static bool HoldsData(KeptCopy copy) =>
-        copy is { Kind: CopyKind.Volume } or { Kind: CopyKind.Claim, Bytes: <= MaxDataRecordBytes };
+    private static bool HoldsData(KeptCopy copy) => HoldsData(copy.Kind, copy.Bytes);
 
     // Namespaces that are deleted together all begin before the first one is empty. By their own age, all their
     // Namespace copies would leave before anything that frees space, and none could be restored.

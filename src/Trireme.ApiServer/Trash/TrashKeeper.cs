@@ -57,6 +57,9 @@ internal sealed class TrashKeeper(
     /// <summary>What to tell the user about a deletion whose object is kept.</summary>
     public Func<Deletion, IEnumerable<string>> WarningsOf { get; init; } = _ => [];
 
+    /// <summary>Like <c>hasRoom</c>, but with the higher limit for records that keep a volume's data.</summary>
+    public Func<long, bool> HasRoomForDataRecord { get; init; } = _ => false;
+
     /// <summary>The write to commit with a deletion, if any. A large copy is written here, before it.</summary>
     public async ValueTask<Operation?> PrepareAsync(
         Deletion deletion,
@@ -80,7 +83,9 @@ internal sealed class TrashKeeper(
         }
 
         var bytes = deletion.Entry.Value.Length;
-        if (!hasRoom(bytes))
+        var holdsData = TrashBudget.HoldsData(KindOf(deletion.Resource.ToString()), bytes);
+        var fits = hasRoom(bytes) || (holdsData && HasRoomForDataRecord(bytes));
+        if (!fits)
         {
             return Skip("the datastore is nearly full");
         }
@@ -101,7 +106,7 @@ internal sealed class TrashKeeper(
 
         try
         {
-            await trash.WriteAsync(copy, cancellationToken);
+            await trash.WriteIfUnchangedAsync(copy, deletion.Entry, cancellationToken);
             return null;
         }
         catch (StoreRequestTooLargeException)
@@ -152,7 +157,7 @@ internal sealed class TrashKeeper(
         return _shortSince is { } since && time.GetElapsedTime(since) >= s_lastingShortage ? BytesWhenShort : maxBytes;
     }
 
-    /// <summary>Removes expired copies, and more until the rest fits. Returns the size of that rest.</summary>
+    /// <summary>Removes expired and superseded copies, and more until the rest fits. Returns its size.</summary>
     internal async Task<long> SweepAsync(long limit, CancellationToken cancellationToken)
     {
         var (expired, kept) = (new List<string>(), new List<KeptCopy>());
@@ -168,10 +173,12 @@ internal sealed class TrashKeeper(
             }
         }
 
+        var superseded = TrashBudget.FindSuperseded(kept);
+        kept = [.. kept.Except(superseded)];
         var dropped = TrashBudget.ChooseToDrop(kept, limit);
         var skipped = Volatile.Read(ref _skippedAt);
         var gap = dropped.Select(copy => copy.Deleted.ToUnixTimeMilliseconds()).Append(skipped).Max();
-        await trash.RemoveAsync(expired.Concat(dropped.Select(copy => copy.Id)), cancellationToken);
+        await trash.RemoveAsync(expired.Concat(superseded.Concat(dropped).Select(copy => copy.Id)), cancellationToken);
         if (gap > 0)
         {
             logger.LogWarning("The trash lacks space, so not all deleted objects are kept");
@@ -186,13 +193,7 @@ internal sealed class TrashKeeper(
     private KeptCopy Describe(StoredEntry entry)
     {
         var id = trash.IdOf(entry);
-        var kind = id.Split('/', 2)[0] switch
-        {
-            "namespaces" => CopyKind.Namespace,
-            TrashStore.Claims => CopyKind.Claim,
-            TrashStore.Volumes => CopyKind.Volume,
-            _ => CopyKind.Other,
-        };
+        var kind = KindOf(id.Split('/', 2)[0]);
         var field = kind == CopyKind.Namespace ? "name" : "namespace";
         var isReadable = entry.Unreadable is null;
         var owner = isReadable ? ObjectScanner.GetString(entry.Value.Span, "object", "metadata", field) : null;
@@ -200,7 +201,26 @@ internal sealed class TrashKeeper(
         {
             Deleted = TrashStore.TimeOf(entry),
             OwnerUid = isReadable ? OwnerUidOf(entry.Value.Span, kind) : null,
+            DeletionId = isReadable ? DeletionIdOf(id, entry.Value.Span) : null,
         };
+    }
+
+    private static CopyKind KindOf(string resource) =>
+        resource switch
+        {
+            "namespaces" => CopyKind.Namespace,
+            TrashStore.Claims => CopyKind.Claim,
+            TrashStore.Volumes => CopyKind.Volume,
+            _ => CopyKind.Other,
+        };
+
+    // A claim is copied when its deletion begins and when it ends, and both copies are needed.
+    private static string DeletionIdOf(string id, ReadOnlySpan<byte> copy)
+    {
+        var objectKey = id[..(id.LastIndexOf('/') + 1)];
+        var uid = ObjectScanner.GetString(copy, "object", "metadata", "uid");
+        var terminatingSince = ObjectScanner.GetString(copy, "object", "metadata", "deletionTimestamp");
+        return $"{objectKey}{uid}/{terminatingSince}";
     }
 
     private static string? OwnerUidOf(ReadOnlySpan<byte> copy, CopyKind kind) =>

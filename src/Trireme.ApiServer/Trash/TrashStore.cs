@@ -95,6 +95,14 @@ internal sealed class TrashStore(IRevisionedStore store, string root, TimeSpan r
     public async Task WriteAsync(Operation copy, CancellationToken cancellationToken) =>
         await store.CommitAsync(new([], [copy]), cancellationToken);
 
+    /// <summary>Writes a copy ahead of its deletion, unless the object has changed, which fails that deletion too.</summary>
+    /// <remarks>So the last copy of an object always precedes its deletion, and shows what was deleted.</remarks>
+    public async Task WriteIfUnchangedAsync(
+        Operation copy,
+        StoredEntry original,
+        CancellationToken cancellationToken
+    ) => await store.CommitAsync(new([new(original.Key, original.ModRevision)], [copy]), cancellationToken);
+
     /// <summary>The time of the last deletion whose copy was dropped for lack of space; null for none.</summary>
     public async Task<long?> ReadGapAsync(CancellationToken cancellationToken) =>
         (await store.GetAsync(GapKey, null, cancellationToken)).Entry is { } entry

@@ -112,6 +112,46 @@ public sealed class TrashKeeperTests : IAsyncDisposable
         Assert.Contains("not kept in the trash", Assert.Single(warnings), StringComparison.Ordinal);
     }
 
+    [Fact]
+    public async Task A_deletion_that_comes_too_late_leaves_no_large_copy()
+    {
+        _hasRoom = true;
+        var json = Encoding.UTF8.GetBytes($$"""{"metadata":{"name":"large"},"data":"{{new string('x', 300_000)}}"}""");
+        const string Key = "/registry/example.org/things/large";
+        var created = await _store.CommitAsync(Transaction.Create(Key, json), Token);
+        var entry = new StoredEntry(Key, json, created.Revision, created.Revision);
+        var deletion = new Deletion(new("example.org", "things"), entry, ApiDocument.Parse(json), true, "admin");
+
+        await _keeper.PrepareAsync(deletion, Assert.Fail, Token);
+        await _store.CommitAsync(Transaction.Delete(Key, created.Revision), Token);
+        _time.Advance(TimeSpan.FromSeconds(1));
+        await _keeper.PrepareAsync(deletion, Assert.Fail, Token);
+
+        Assert.Equal(["large"], await NamesAsync());
+    }
+
+    [Fact]
+    public async Task Only_the_earlier_attempts_at_one_deletion_are_superseded()
+    {
+        const string First = """ "uid":"first" """;
+        const string FirstEnding = """ "uid":"first","deletionTimestamp":"2020-01-01T00:00:00Z" """;
+        const string Second = """ "uid":"second" """;
+        string[] attempts = [First, First, FirstEnding, FirstEnding, Second];
+        foreach (var (number, metadata) in attempts.Index())
+        {
+            var json = Encoding.UTF8.GetBytes($$"""{"metadata":{"name":"data",{{metadata}}} }""");
+            var claim = new StoredEntry("/registry/persistentvolumeclaims/shop/data", json, default, default);
+            await _trash.WriteAsync(_trash.Copy(claim, "uid", new() { ["user"] = $"user-{number}" }), Token);
+            _time.Advance(TimeSpan.FromSeconds(1));
+        }
+
+        await _keeper.SweepAsync(long.MaxValue, Token);
+
+        var users = await _trash.ListAsync("", Token).Select(entry => entry.User).ToListAsync(Token);
+        Assert.Equal(["user-1", "user-3", "user-4"], users);
+        Assert.Null(await _trash.ReadGapAsync(Token));
+    }
+
     private async Task<StoredEntry> StoreAsync(string space, string name)
     {
         var key = $"/registry/configmaps/{space}/{name}";
