@@ -21,7 +21,7 @@ namespace Trireme.Storage.Etcd;
 /// whatever the outcome: a lane is opened (its marker written) before its first commit, so that no attempt ever waits for a marker that is absent, as it
 /// will be again when it has been removed; and a failed condition of a commit that was repeated is reported only when the lane is sealed
 /// (its marker changed once more). A lane whose commit ended without an answer is never used again.
-/// Markers are under NUL, where no user's key can be. Those of clients that are gone are swept (<see cref="LaneSweeper"/>).
+/// Markers are under NUL, where no user's key can be. Idle ones are swept (<see cref="LaneSweeper"/>).
 /// </remarks>
 internal sealed class CommitLanes
 {

@@ -5,7 +5,7 @@ using Trireme.Storage.Etcd.Transport;
 
 namespace Trireme.Storage.Etcd;
 
-/// <summary>Removes the markers of clients that died without removing them.</summary>
+/// <summary>Removes idle markers: those of clients that died, and of lanes that any client, this one too, has abandoned.</summary>
 /// <remarks>A marker that did not change for a whole round, by our own clock, is idle: a commit is in flight for seconds only. A live client that
 /// finds its idle marker gone puts it again. No clocks are compared.</remarks>
 internal sealed class LaneSweeper(
@@ -25,7 +25,7 @@ internal sealed class LaneSweeper(
             }
             catch (Exception e) when (e is StoreUnavailableException or Grpc.Core.RpcException)
             {
-                logger.LogDebug(e, "Failed to clean up the commit markers of former clients");
+                logger.LogDebug(e, "Failed to clean up idle commit markers");
             }
 
             await Task.Delay(s_round, time, cancellationToken);
@@ -56,9 +56,8 @@ internal sealed class LaneSweeper(
             },
             static (channel, request, options) => channel.Kv.RangeAsync(request, options),
             cancellationToken);
-        var own = ByteString.CopyFromUtf8(lanes.ClientPrefix);
         var idle = markers.Kvs
-            .Where(kv => !kv.Key.Span.StartsWith(own.Span) && seen.TryGetValue(kv.Key, out var mod) && mod == kv.ModRevision)
+            .Where(kv => seen.TryGetValue(kv.Key, out var mod) && mod == kv.ModRevision)
             .ToArray();
         foreach (var chunk in idle.Chunk(DeletesPerTransaction))
         {

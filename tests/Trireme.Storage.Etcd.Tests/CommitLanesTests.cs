@@ -116,6 +116,24 @@ public sealed class CommitLanesTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_lone_client_sweeps_the_lane_it_abandoned_and_that_commit_cannot_land_later()
+    {
+        var lanes = new CommitLanes();
+        var abandoned = lanes.Rent();
+        abandoned.Opened(await SendAsync(abandoned.Open()));
+        abandoned.NewTicket();
+        var late = Put("late", abandoned);
+        var sweeper = new LaneSweeper(_caller, lanes, TimeProvider.System, NullLogger.Instance);
+
+        var seen = await sweeper.SweepAsync([], CancellationToken.None);
+        await sweeper.SweepAsync(seen, CancellationToken.None);
+
+        Assert.Single(seen);
+        Assert.Empty(await sweeper.SweepAsync([], CancellationToken.None));
+        Assert.False((await SendAsync(late)).Succeeded);
+    }
+
+    [Fact]
     public async Task A_store_that_is_closed_leaves_no_marker()
     {
         await using (var store = new EtcdStore(_options, TimeProvider.System))
