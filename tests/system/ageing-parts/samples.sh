@@ -48,8 +48,11 @@ sample_keys() {
   local pki
   pki=$(data server-1)/pki/etcd
   lab exec server-1 -- curl -fsS --noproxy '*' --cacert "$pki/ca.crt" --cert "$pki/healthcheck-client.crt" --key "$pki/healthcheck-client.key" \
-    -d '{"key": "AA==", "range_end": "AA==", "keys_only": true}' https://127.0.0.1:2379/v3/kv/range |
-    jq -er '[.kvs[].key | @base64d | split("/") | .[1:(if .[1] == "registry" then 3 else 2 end)] | join("/")] | group_by(.)[] | "keys \(.[0]) \(length)"'
+    -d '{"key": "AA==", "range_end": "AA==", "keys_only": true}' https://127.0.0.1:2379/v3/kv/range > keys.json || return
+  jq -er --arg now "$EPOCHSECONDS" '.kvs[] | (.key | @base64d | split("/")) as $path | select($path[1] == "commits") |
+    "\($now) \($path[2:] | join("/")) \(.mod_revision)"' keys.json > markers &&
+    jq -er '[.kvs[].key | @base64d | split("/") | .[1:(if .[1] == "registry" then 3 else 2 end)] | join("/") | select(. != "commits")] |
+      group_by(.)[] | "keys \(.[0]) \(length)"' keys.json
 }
 
 sample() {
@@ -65,7 +68,24 @@ save_sample() {
   sample > sample && awk -v round="$1" '
     !sub(/^server-[0-9]/, "servers", $2) { print round, $0; next }
     $3 >= highest[$1 " " $2] + 0 { highest[$1 " " $2] = $3 }
-    END { for (key in highest) print round, key, highest[key] }' sample >> "$out/samples"
+    END { for (key in highest) print round, key, highest[key] }' sample >> "$out/samples" && cat markers >> "$out/markers"
+}
+
+# markers_are_bounded FILE SERVERS, for the lines "SECONDS MARKER REVISION". etcd's commit markers follow the recent
+# peak of concurrent writes, so their number is not level. An API server has at most 256 commits in flight, each with a
+# marker. A marker that stays unchanged is swept within 20 minutes, to which this adds two for a busy machine.
+markers_are_bounded() {
+  awk -v most=$((256 * $2)) -v lifetime=$((22 * 60)) '
+    NR == 1 { began = $1 }
+    !(($2, $3) in since) { since[$2, $3] = $1 }
+    $1 - since[$2, $3] > lifetime && !($2 in unswept) { unswept[$2]; leaked++ }
+    ++count[$1] > peak { peak = count[$1] }
+    { ended = $1 }
+    END {
+      printf "          commit markers: at most %d of %d, and %d were not swept\n", peak, most, leaked
+      if (ended - began <= lifetime) print "          the run was too short to show that they are swept"
+      exit !NR || leaked || peak > most
+    }' "$1"
 }
 
 # Prints the watched processes whose ID has changed since the second third began.

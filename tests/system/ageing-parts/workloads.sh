@@ -103,9 +103,13 @@ previews_serve() {
   for name in "preview-$1-"{1..25}; do outputs "$name" get "$name" || return; done
 }
 
+# It saves the trash's contents and each refusal, which tell a lost namespace from a lost volume.
 restorable_previews() {
   local name
-  for name in "preview-$1-"{1..25}; do ! trireme undelete namespace "$name" --dry-run &> /dev/null || echo "$name"; done
+  trireme trash list &> "$out/trash"
+  for name in "preview-$1-"{1..25}; do
+    if trireme undelete namespace "$name" --dry-run &> plan; then echo "$name"; else sed "s/^/$name: /" plan >> "$out/refusals"; fi
+  done
 }
 
 delete_previews() {
