@@ -50,7 +50,11 @@ internal sealed class FullNodeRun(BenchLab lab, int count, bool hasVolumes)
         ill.ForEach(finding => Console.WriteLine($"  MISSED: {finding}"));
         bool[] held =
         [
-            Require("high priority", important, hasVolumes ? 60 : 15),
+            Require(
+                "high priority",
+                important,
+                hasVolumes ? FailoverLimits.PodWithVolumes : FailoverLimits.StatelessPod
+            ),
             Require("all", seconds.Max(), hasVolumes ? 60 : Math.Max(30, 10 + (1.2 * bare))),
             ill.Count == 0,
         ];

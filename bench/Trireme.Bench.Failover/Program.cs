@@ -69,7 +69,7 @@ fullNode.SetAction(
         })
 );
 
-var root = new RootCommand("Measure application failover on three servers and three workers in three zones")
+var root = new RootCommand("Check the promised failover times on three servers and three workers in three zones")
 {
     binary,
     baseline,
@@ -89,13 +89,16 @@ root.SetAction(
                 from target in parsed.GetRequiredValue(targets)
                 select new Scenario(fault, target);
             var results = await MeasureAsync(parsed.GetRequiredValue(binary), scenarios, cancellationToken);
+            var misses = FailoverLimits.Misses(results).ToList();
+            Console.WriteLine(ResultTable.Headline(results));
+            misses.ForEach(Console.WriteLine);
             if (parsed.GetValue(baseline) is { } other)
             {
                 var peer = await MeasureAsync(other, [new(Fault.PowerCut, Target.Worker)], cancellationToken);
                 Console.WriteLine(ResultTable.Ratios(results, peer[0]));
             }
 
-            return results.TrueForAll(result => result.Seconds.All(double.IsFinite));
+            return misses.Count == 0;
         })
 );
 

@@ -17,21 +17,30 @@ internal static class ResultTable
             '\n',
             [
                 "Seconds: median / worst\n",
-                Line(["Fault", "Target", "Runs", .. s_columns]),
-                Line(Enumerable.Repeat("---", s_columns.Length + 3)),
+                Line(["Fault", "Runs", .. s_columns]),
+                Line(Enumerable.Repeat("---", s_columns.Length + 2)),
                 .. results.GroupBy(result => result.Scenario).Select(runs => Row([.. runs])),
             ]
         );
 
     public static string Row(IReadOnlyList<Result> runs) =>
         Line([
-            $"{runs[0].Scenario.Fault}",
-            $"{runs[0].Scenario.Target}",
+            runs[0].Scenario.Title,
             $"{runs.Count}",
             .. s_columns.Select(
                 (_, column) => $"{Text(Median(runs, column))} / {Text(runs.Max(run => run.Seconds[column]))}"
             ),
         ]);
+
+    /// <summary>The row of the README.</summary>
+    public static string Headline(IReadOnlyList<Result> runs)
+    {
+        var median = Median(runs, Array.IndexOf(s_columns, "Deployment"));
+        return Line([
+            "A stateless pod serves elsewhere after its node fails",
+            $"Median {Text(median)} s and worst {Text(runs.Max(run => run.Deployment))} s in {runs.Count} runs",
+        ]);
+    }
 
     public static string Ratios(IEnumerable<Result> results, Result baseline)
     {
