@@ -15,7 +15,7 @@ public sealed class ReleaseFixture : IAsyncLifetime
     internal static Dictionary<string, string> Date { get; } = new() { ["SOURCE_DATE_EPOCH"] = "1767312000" };
 
     /// <summary>The NativeAOT binary that is packaged.</summary>
-    internal static string Binary { get; } = Path.Combine(Repository.Root, "artifacts", "native", "trireme");
+    internal static string Binary { get; } = Repository.GivenBinary ?? Path.Combine(Repository.Root, "artifacts", "native", "trireme");
 
     /// <summary>The version in the names of the files.</summary>
     internal string Version => Path.GetFileName(this["trireme_*_*.deb"]).Split('_')[1];
@@ -38,7 +38,8 @@ public sealed class ReleaseFixture : IAsyncLifetime
     private async Task MakeAsync()
     {
         AppDomain.CurrentDomain.ProcessExit += (_, _) => s_folder.Dispose();
-        await Shell.RunAsync("bash", ["-c", "eng/release --fast --with-dependencies \"$0\"", Folder["release"]], Date, timeout: TimeSpan.FromMinutes(15));
+        string[] program = Repository.GivenBinary is null ? [] : ["--program", Path.GetDirectoryName(Binary)!];
+        await Shell.RunAsync("bash", ["-c", "eng/release --fast --with-dependencies \"$@\" \"$0\"", Folder["release"], .. program], Date, timeout: TimeSpan.FromMinutes(15));
         await PageCommand.Of("docs/get-started/install.md", "tar").With("/usr/local", Directory.CreateDirectory(Folder["local"]).FullName).TypeAsync(Folder["release"]);
     }
 }
@@ -82,13 +83,13 @@ public sealed class PackageTests(ReleaseFixture release) : IClassFixture<Release
             mkdir "$0/checkout" "$0/tmp"
             umask 077
             cp -r --parents eng docs examples/monitoring ./*.md "$0/checkout/"
-            cp -r artifacts/native "$0/program"
+            cp -r "$2" "$0/program"
             cp -r artifacts/trireme-engines "$0/"
             cd "$0"
             openssl genpkey -algorithm EC -pkeyopt ec_paramgen_curve:P-256 -out key
             TZ=Asia/Tokyo TMPDIR=$0/tmp unshare --uts sh -c 'hostname elsewhere && checkout/eng/release --fast --sign-key key --program program again'
             openssl dgst -sha256 -verify <(openssl pkey -in key -pubout) -signature again/SHA256SUMS.sig again/SHA256SUMS
-            """, release.Folder["release"]);
+            """, release.Folder["release"], Path.GetDirectoryName(ReleaseFixture.Binary)!);
 
         var sums = await File.ReadAllLinesAsync(release["SHA256SUMS"], TestContext.Current.CancellationToken);
         sums = [.. sums.Where(line => !line.Contains(" dependencies/", StringComparison.Ordinal))];

@@ -8,8 +8,11 @@ internal static class Repository
     /// <summary>The program as a user gets it.</summary>
     public static string Program { get; } = Path.Combine(Root, "trireme");
 
-    /// <summary>The same without the script that builds it when it is outdated.</summary>
-    public static string Executable { get; } = FindExecutable();
+    /// <summary>The binary that TRIREME_BINARY names, which takes the place of every build of the checkout.</summary>
+    public static string? GivenBinary { get; } = Environment.GetEnvironmentVariable("TRIREME_BINARY") is { Length: > 0 } file ? file : null;
+
+    /// <summary>The program without the script that builds it when it is outdated.</summary>
+    public static string Executable { get; } = GivenBinary ?? FindExecutable();
 
     private static string FindExecutable()
     {

@@ -50,6 +50,16 @@ public sealed class LauncherTests : IDisposable
     }
 
     [Fact]
+    public void A_given_binary_runs_without_a_build()
+    {
+        Script("given/trireme", "echo \"given $*\" >> calls");
+
+        Assert.Equal(0, Run("./trireme", "status", build: "aot", binary: Path.Combine(_root, "given/trireme")));
+
+        Assert.Equal(["given status"], Calls());
+    }
+
+    [Fact]
     public void The_Tab_key_starts_no_build()
     {
         File.SetLastWriteTimeUtc(Path.Combine(_root, "artifacts/trireme/trireme"), DateTime.UnixEpoch);
@@ -171,11 +181,12 @@ public sealed class LauncherTests : IDisposable
 
     private string[] Calls() => File.Exists(Path.Combine(_root, "calls")) ? File.ReadAllLines(Path.Combine(_root, "calls")) : [];
 
-    private int Run(string script, string words, string build = "jit")
+    private int Run(string script, string words, string build = "jit", string binary = "")
     {
         var start = new ProcessStartInfo(Path.Combine(_root, script), words.Split(' ', StringSplitOptions.RemoveEmptyEntries)) { WorkingDirectory = _root, RedirectStandardError = true };
         start.Environment["PATH"] = $"{Path.Combine(_root, "tools")}:{Environment.GetEnvironmentVariable("PATH")}";
         start.Environment["TRIREME_BUILD"] = build;
+        start.Environment["TRIREME_BINARY"] = binary;
         start.Environment["TRIREME_UNIT_DIRECTORY"] = Path.Combine(_root, "units");
         using var process = Process.Start(start)!;
         process.StandardError.ReadToEnd();

@@ -19,6 +19,14 @@ public partial class SupportMatrixTests
         Assert.All(rows, row => Assert.True(IsJustified(row, tests), row));
     }
 
+    [Fact]
+    public async Task The_statuses_and_the_marked_figures_are_those_of_the_qualification_record()
+    {
+        using var sandbox = new SystemTestSandbox();
+
+        Assert.Empty(await sandbox.OutputOfAsync($"'{Checkout.Root}/tests/system/run' --check-pages"));
+    }
+
     [Theory]
     [InlineData("| A | Tested | | |")]
     [InlineData("| A | Tested | `known`, `removed` | |")]
@@ -56,7 +64,9 @@ public partial class SupportMatrixTests
     private static bool IsJustified(string row, HashSet<string> tests) =>
         row.Split('|', StringSplitOptions.TrimEntries) switch
         {
-            ["", _, "Tested", var names, _, ""] => names.Split(", ").All(name => tests.Contains(name.Trim('`'))),
+            ["", _, "Tested" or "Aided" or "Failed" or "Automated", var names, _, ""] => names
+                .Split(", ")
+                .All(name => tests.Contains(name.Trim('`'))),
             ["", _, "Tried" or "Untested", "", var scope, ""] => !Tested().IsMatch(scope),
             _ => false,
         };

@@ -33,6 +33,58 @@ public sealed class SystemCatalogTests : IDisposable
         Assert.Equivalent(listed.Select(name => $"run_{name}").ToArray(), functions.Split('\n'), strict: true);
     }
 
+    [Fact]
+    public async Task A_test_uses_the_binary_exactly_if_it_needs_it()
+    {
+        const string Mismatches = """
+            source tests/system/catalog.sh
+            while read -r name needs; do
+              declare -f "run_$name" | grep -qE '\$\{?binary|trireme up|test_shard'; uses=$?
+              [[ " ${needs%%|*}" =~ \ (binary|lab)\  ]]; [ $? = $uses ] || echo "$name"
+            done < <(catalog)
+            """;
+
+        Assert.Empty(await _sandbox.OutputOfAsync(Mismatches));
+    }
+
+    [Fact]
+    public async Task A_shard_runs_on_the_binary_and_reports_the_figure_of_the_README_even_if_it_fails()
+    {
+        _sandbox.WriteScript(
+            "test",
+            """
+            echo "$TRIREME_BINARY $*"
+            echo '| power cut of the leading machine | 2.5 | 2.6 | 0 | 7 |' > artifacts/test-results/api-downtime.md
+            false
+            """
+        );
+
+        Assert.Equal("./given --shard main", await RunFunctionAsync("run_shard-main", expectedExitCode: 1));
+        Assert.Equal(
+            $"| power cut of the leading machine | 2.5 | 2.6 | 0 | 7 |\n| {ReadmeRow("ha-guarantees")} | 2.5 s |",
+            await _sandbox.OutputOfAsync("cat summary")
+        );
+    }
+
+    [Theory]
+    [InlineData("3 | 0 | 0", "3 of 3", 0)]
+    [InlineData("2 | 0 | 1", "2 of 3", 1)]
+    [InlineData("0 | 0 | 0", "0 of 0", 1)]
+    public async Task Conformance_passes_only_if_all_its_tests_did(string counts, string figure, int exitCode)
+    {
+        _sandbox.WriteScript("given", "true");
+        _sandbox.WriteScript("artifacts/tools/ginkgo", "true");
+        _sandbox.WriteScript("artifacts/tools/dotnet", $"echo '| all | {counts} |'");
+        _sandbox.Write("docs/test-results/conformance.md", "Earlier");
+
+        await RunFunctionAsync("CONFORMANCE_IMAGES=images.tar run_conformance", exitCode);
+
+        Assert.Equal(
+            $"| {ReadmeRow("conformance")} | {figure} pass |\n| all | {counts} |",
+            await _sandbox.OutputOfAsync("cat summary docs/test-results/conformance.md")
+        );
+    }
+
     [Theory]
     [InlineData("apply-test")]
     [InlineData("monitoring-test")]
@@ -47,4 +99,22 @@ public sealed class SystemCatalogTests : IDisposable
     }
 
     public void Dispose() => _sandbox.Dispose();
+
+    /// <summary>The first cell of the README's figure that links to a page of results, without the link.</summary>
+    internal static string ReadmeRow(string page) =>
+        File.ReadLines(Path.Combine(Checkout.Root, "README.md"))
+            .Where(line => line.StartsWith("| [", StringComparison.Ordinal))
+            .Select(line => line.Split(" | ")[0]["| [".Length..].Split($"](docs/test-results/{page}.md)"))
+            .Where(parts => parts.Length == 2)
+            .Select(parts => parts[0] + parts[1])
+            .Single();
+
+    private Task<string> RunFunctionAsync(string call, int expectedExitCode) =>
+        _sandbox.OutputOfAsync(
+            $"""
+            set -eu; source tests/system/lib.sh; source tests/system/catalog.sh
+            mkdir -p artifacts/test-results; binary=./given lab=lab work=. mode=qualify; {call}
+            """,
+            expectedExitCode
+        );
 }

@@ -2,16 +2,17 @@ using System.Diagnostics;
 
 namespace Trireme.Repository.Tests;
 
-/// <summary>A temporary checkout with only the files of tests/system, and its own directory of labs.</summary>
+/// <summary>A temporary checkout with only tests/system and the list of shards, and its own directory of labs.</summary>
 internal sealed class SystemTestSandbox : IDisposable
 {
     private readonly string _root = Directory.CreateTempSubdirectory("trireme-system-").FullName;
 
     public SystemTestSandbox()
     {
-        foreach (var file in Checkout.Sources("tests/system", "*"))
+        var scripts = Checkout.Sources("tests/system", "*").Select(Checkout.Relative);
+        foreach (var file in scripts.Concat(["tests/shards.txt", "eng/shards.sh"]))
         {
-            File.Copy(file, PrepareFile(Checkout.Relative(file)));
+            File.Copy(Path.Combine(Checkout.Root, file), PrepareFile(file));
         }
     }
 
@@ -22,6 +23,8 @@ internal sealed class SystemTestSandbox : IDisposable
         var names = await sandbox.OutputOfAsync("tests/system/run --list | grep -o '^[^ ]*'");
         return names.Split('\n');
     }
+
+    public void Write(string file, string text) => File.WriteAllText(PrepareFile(file), $"{text}\n");
 
     public void WriteScript(string file, string text)
     {

@@ -47,10 +47,11 @@ public sealed class TestScriptTests : IDisposable
     [Theory]
     [InlineData("./test", 4)]
     [InlineData("./test unit", 2)]
+    [InlineData("./test projects", 2)]
     [InlineData("./test --shard short", 2)]
     [InlineData("./test endtoend", 6)]
     [InlineData("./test --all", 10)]
-    [InlineData(".ci/run", 10)]
+    [InlineData(".ci/run", 8)]
     public void The_selected_results_are_added_up_and_kept(string command, int passed)
     {
         Assert.EndsWith($"\n{passed} passed, 0 failed, 0 skipped\n", Run(command));
@@ -76,14 +77,47 @@ public sealed class TestScriptTests : IDisposable
     {
         Script("eng/publish", "[ $TRIREME_BUILD = jit ]");
 
-        Assert.EndsWith("left out: short long\n4 passed, 1 failed, 0 skipped\n", Run(".ci/run", exitCode: 1));
+        Assert.EndsWith("left out: short long\n2 passed, 1 failed, 0 skipped\n", Run(".ci/run", exitCode: 1));
+    }
+
+    [Fact]
+    public void CI_tests_the_native_build_even_if_no_shard_fits()
+    {
+        Project("Trireme.EndToEnd", $"echo \"$TRIREME_BUILD\" >> builds; {Passing}");
+
+        // Bash takes SECONDS from the environment, so the host seems to have needed an hour.
+        Assert.Contains("Shards run: main\nShards left out: short long\n", Run("SECONDS=3600 .ci/run"));
+        Assert.Equal("aot\n", Run("cat builds"));
+    }
+
+    [Fact]
+    public void CI_tests_the_quick_build_next()
+    {
+        Run("printf '\\nshard quick\\n minutes 1\\n build jit\\n tests QuickTests\\n' >> tests/shards.txt");
+        Project("Trireme.EndToEnd", $"echo \"$TRIREME_BUILD\" >> builds; {Passing}");
+
+        Assert.Contains("Shards run: main quick long short\n", Run("CHANGED=src/Long/File.cs .ci/run"));
+        Assert.Equal("aot\njit\naot\naot\n", Run("cat builds"));
+    }
+
+    [Fact]
+    public void A_given_binary_reaches_the_end_to_end_tests_and_no_other_is_built()
+    {
+        Script("given/trireme", "true");
+        Script("eng/publish", "echo built >> binaries");
+        Project("Trireme.EndToEnd", $"echo \"$TRIREME_BINARY\" >> binaries; {Passing}");
+
+        Run("TRIREME_BINARY=$PWD/given/trireme ./test --all");
+
+        Assert.Equal($"{_root}/given/trireme\n", Run("sort -u binaries"));
+        Assert.Contains("absolute path", Run("TRIREME_BINARY=given/trireme ./test", exitCode: 2));
     }
 
     [Theory]
     [InlineData("TURN=0", "main short long", "none")]
-    [InlineData("TURN=4", "short long main", "none")]
-    [InlineData("CHANGED=src/Long/File.cs", "long main short", "none")]
-    [InlineData("CHANGED=tests/Trireme.EndToEnd/Folder/ShortTests.cs", "short main long", "none")]
+    [InlineData("TURN=5", "main long short", "none")]
+    [InlineData("CHANGED=src/Long/File.cs", "main long short", "none")]
+    [InlineData("TURN=2 CHANGED=tests/Trireme.EndToEnd/Folder/ShortTests.cs", "main short long", "none")]
     [InlineData("TURN=2 TRIREME_CI_MINUTES=14", "main short", "long")]
     public void CI_runs_touched_shards_first_and_names_those_that_do_not_fit(string settings, string run, string left)
     {

@@ -1,20 +1,40 @@
 # The tests of tests/system/run. Each has a line "NAME MINUTES NEED... | PURPOSE" and a function run_NAME.
 # That runs in the checkout under 'set -eu', with $binary, the unused lab name $lab (also exported as LAB) and the
-# empty directory $work. The runner removes the lab and the directory.
+# empty directory $work. The runner removes the lab and the directory. $mode is 'qualify' in a qualification.
+# Only a test that needs 'binary' or 'lab' counts as a test of the binary. The others compile what they test.
 # shellcheck shell=bash disable=SC2154
 
+shards() { (cd "${BASH_SOURCE[0]%/*}/../.." && source eng/shards.sh && "$@"); }
+
+# ./test comes first, because it installs most of what the others need.
 catalog() {
+  local shard
+  echo 'projects 90 root dotnet | Every test project of ./test'
+  for shard in $(shards shard_names); do
+    echo "shard-$shard 75 binary root dotnet | $(shards shard_field "$shard" about | paste -sd ' ')"
+  done
   cat << 'END'
 ageing            100 lab busybox curl openssl | After 3,000 Jobs and 300 previews on old disks, nothing grows and failover is as fast
 applications      240 lab debian-12 python3 ceph-osd | Seven real applications do no worse with the defaults than with our additions off
 apply              60 lab mmdebstrap ssh sudo openssl rpmbuild | 'cluster apply' grows, upgrades and shrinks a cluster
 arm64              90 amd64 dotnet aarch64-linux-gnu-gcc qemu-aarch64 kubectl | The arm64 server runs under qemu-user
 backups            40 lab curl minio | Backups meet damage, a missing mount, a short interval, an outage of S3 and a rollback
+bench-backup      120 root dotnet curl ip restic minio | Backups of files are as fast as restic's, and a million files fit in 512 MiB
+bench-check         5 binary | Measures the CPU time of 'check'
+bench-cluster-apply 45 lab mmdebstrap ssh rpmbuild | Measures 'cluster apply' on three bare systems
+bench-compare      90 binary root dotnet kube-apiserver kube-controller-manager kube-scheduler | Measures the control plane beside Kubernetes'
+bench-idle         90 lab dotnet git curl perf ceph-osd | Measures idle labs beside those of 0.3.0
+bench-ingress      30 binary root dotnet kubectl curl openssl nginx traefik wrk | The ingress has 0.9 of YARP's rate, and beats Traefik
+bench-over-etcd    60 binary kubectl | 5,000 simulated nodes on etcd meet the latency objectives
+bench-scheduler    60 binary dotnet | Measures the scheduler at 5,000 nodes
+bench-size         45 lab | The cost of a worker does not grow with the cluster
+bench-storage      45 lab dotnet ceph-osd fio | Measures replicated volumes beside local ones
 cluster-file       45 lab ceph-osd mmdebstrap ssh openssl rpmbuild | A cluster with storage is rebuilt from its export
+conformance       100 lab dotnet ginkgo e2e.test $CONFORMANCE_IMAGES | Kubernetes' conformance suite passes
 disaster           60 lab curl helm python3 minio ceph-osd mmdebstrap ssh openssl rpmbuild | Databases survive a deletion, a bad change and a lost site
 disk-budget        20 lab curl docker-registry | A node that is full of old images still copies images, and provides and expands volumes
 dns-compare        10 binary coredns dig kubectl | Cluster DNS and CoreDNS give the same answers
-failover           90 lab dotnet | Applications recover from each fault of each kind of machine
+failover           90 lab dotnet | Applications recover in the promised times from each fault of each kind of machine
 failover-full      45 lab dotnet ceph-osd | A node with 60 Deployments, or with 20 volumes, fails over in time and by priority
 failover-stability 90 lab dotnet | CPU load, packet loss, restarts and an upgrade cause no failover
 false-alarms       75 lab curl python3 ceph-osd | Rollouts and reboots send no notification, and saturation moves no pod
@@ -46,13 +66,13 @@ settings-address   30 lab curl | The virtual IP changes under a client, rolls ba
 settings-witness   30 lab | Settings reach a witness, and a server that was off
 shutdown           30 lab openssl python3 ceph-osd upsd upsmon | A UPS turns the cluster off, and it starts in any order with expired certificates
 situations        150 lab curl openssl mmdebstrap | The shop recovers from each chaos situation without losing an order
-soak              150 root amd64 dotnet | The shop through the loss of each machine, and eight situations in a row
+soak              150 binary root amd64 dotnet | The shop through the loss of each machine, and eight situations in a row
 soak-volumes       60 root dotnet | Ceph keeps its data through removed, wiped and lost machines
 starvation         30 lab | A cluster forms on a quarter of a core for each server, and outlasts a twentieth
 storage-faults    240 lab dotnet ceph-osd | PostgreSQL loses no acknowledged transaction in 50 seeded faults
 storage-sides     240 lab dotnet ceph-osd | PostgreSQL on two sides serves in time and loses nothing in seeded faults, with 1+1 and 2+2 machines
 storage-lifecycle  90 lab busybox ceph-osd | A replicated volume loses no write through maintenance and a full pool
-storage-planted    45 lab dotnet ceph-osd | storage-faults finds two writers when the blocklist is skipped
+storage-planted    45 root dotnet ceph-osd | storage-faults finds two writers when the blocklist is skipped
 two-sides          60 lab python3 busybox ceph-osd mmdebstrap | Its tutorial works, and two sides lose no write through reboots, replacements and a change of layout
 upgrade            90 lab dotnet git curl | The last release upgrades and rolls back under traffic
 upgrade-older      90 lab dotnet git curl | The release before it does too
@@ -63,18 +83,31 @@ watchdog           60 amd64 debian-12 dotnet busybox qemu-system-x86_64 | A watc
 END
 }
 
+# summarized COMMAND...: a qualification keeps its stdout, and copies rows of tables from there into the documentation.
+summarized() { "$@" >> "$work/summary"; }
+
+run_projects() { ./test projects; }
+for shard in $(shards shard_names); do eval "run_shard-$shard() { test_shard $shard; }"; done
+
 run_ageing() { "$system/ageing" "$binary" "$lab"; }
 run_applications() { "$system/applications-test" "$binary" "$lab"; }
 run_apply() { "$system/apply-test" "$binary" "$lab"; }
 run_arm64() { "$system/arm64-test"; }
 run_backups() { "$system/backups-test" "$binary" "$lab"; }
+run_bench-backup() { summarized bench/backup; }
+run_bench-check() { summarized bench/check "$binary" 2>> "$work/summary"; }
+run_bench-idle() { old=$(binary_of e0803c72); IDLE_CASES='empty pods storage' summarized bench/idle "$binary" "$old"; }
+run_bench-ingress() { summarized bench/ingress "$binary"; }
+run_bench-over-etcd() { summarized bench/over-etcd "$binary" "$(bundled_etcd)" 5000; }
+run_bench-scheduler() { summarized bench/scheduler "$binary"; }
+run_bench-size() { summarized bench/size "$binary"; }
+run_bench-storage() { summarized bench/storage --binary "$binary"; }
 run_cluster-file() { "$system/cluster-file-test" "$binary" "$lab"; }
 run_disaster() { "$system/disaster-test" "$binary" "$lab"; }
 run_disk-budget() { "$system/disk-budget" "$binary" "$lab"; }
 run_dns-compare() { "$system/dns-compare" "$binary"; }
-run_failover() { bench/failover --runs 1 --binary "$binary"; }
-run_failover-full() { bench/failover full-node --binary "$binary"; bench/failover full-node --volumes --binary "$binary"; }
-run_failover-stability() { bench/failover stability --binary "$binary"; }
+run_failover() { summarized bench/failover --runs 2 --binary "$binary"; }
+run_failover-stability() { summarized bench/failover stability --binary "$binary"; }
 run_fencing-seeds() { "$system/fencing-seeds" "$binary" "$lab"; }
 run_firewall() { "$system/firewall-test" "$binary"; }
 run_gitops() { "$system/gitops-test" "$binary" "$lab"; }
@@ -84,7 +117,7 @@ run_guests-upgrade() { old=$(binary_of e0803c72); PREVIOUS=$old "$system/guests-
 run_import() { "$system/import-test" "$binary" "$(dirname "$(type -P kube-apiserver)")"; }
 run_large-store() { TRIREME=$binary "$system/large-store"; }
 run_notifications() { "$system/notifications-test" "$binary"; }
-run_overload() { bench/overload "$binary"; }
+run_overload() { summarized bench/overload "$binary"; }
 run_rented() { "$system/rented-test" "$binary" "$lab"; }
 run_replacements() { "$system/replacements-test" "$binary" "$lab" paths balancer network dns; }
 run_replace-coredns() { "$system/replacements-test" "$binary" "$lab" coredns; }
@@ -98,16 +131,60 @@ run_settings-address() { "$system/settings-test" "$binary" "$lab" virtual-ip; }
 run_settings-witness() { "$system/settings-test" "$binary" "$lab" witness; }
 run_shutdown() { "$system/shutdown-test" "$binary" "$lab"; }
 run_situations() { TRIREME=$binary "$system/situations"; }
-run_soak() { ./test endtoend --soak; }
+run_soak() { TRIREME_BINARY=$binary ./test endtoend --soak; }
 run_soak-volumes() { ./test volumes --soak; }
 run_starvation() { "$system/starvation" "$binary" "$lab"; }
-run_storage-faults() { bench/storage faults --binary "$binary"; }
+run_storage-faults() { summarized bench/storage faults --binary "$binary"; }
 run_storage-sides() { bench/storage sides --binary "$binary"; bench/storage sides --workers --seeds 16 --binary "$binary"; }
 run_upgrade() { "$system/upgrade-test" --new "$binary"; }
 run_upgrade-older() { "$system/upgrade-test" --old e0803c72 --new "$binary"; }
 run_upgrade-oldest() { "$system/upgrade-test" --old b074c2c3 --new "$binary"; }
 run_upgrade-storage() { "$system/upgrade-test" --new "$binary" --workers 0 --storage cancel upgrade rollback; }
 run_watchdog() { download_kernel; "$system/watchdog-test" "$work"/linux-image-*.deb; }
+
+test_shard() {
+  local code=0 downtime=artifacts/test-results/api-downtime.md
+  rm -f $downtime
+  TRIREME_BINARY=$binary ./test --shard "$1" || code=$?
+  [ ! -e $downtime ] || summarized awk -F ' [|] ' '{ print } $1 == "| power cut of the leading machine" {
+    print "| Longest gap in API writes when the leading server loses power | " $2 " s |" }' $downtime
+  return $code
+}
+
+bundled_etcd() { echo "${binary%/*}/../trireme-engines/bin/etcd"; }
+
+run_bench-cluster-apply() {
+  eng/release --fast --with-dependencies --program "${binary%/*}" "$work/release"
+  bench/cluster-apply "$binary" "$lab" "$work/release" 2>&1 | tee "$work/output"
+  summarized grep -E '^(create|repeat): ' "$work/output"
+}
+
+run_bench-compare() {
+  summarized bench/compare --binary "$binary" --etcd "$(bundled_etcd)" --peer "$(dirname "$(type -P kube-apiserver)")"
+}
+
+run_conformance() {
+  local code=0 report=artifacts/test-results/conformance.xml
+  rm -f $report
+  trireme up --no-egress
+  use_lab
+  lab load "$CONFORMANCE_IMAGES"
+  ginkgo --procs=12 --timeout=80m --focus='\[Conformance\]' --output-dir="$PWD/${report%/*}" --junit-report=${report##*/} \
+    "$(type -P e2e.test)" -- --kubeconfig="$kubeconfig" --provider=skeleton || code=$?
+  dotnet run eng/conformance.cs -- $report > "$work/page"
+  [ "$mode" != qualify ] || cp "$work/page" docs/test-results/conformance.md
+  summarized awk -F ' *[|] *' '$2 == "all" { passed = $3; all = $3 + $4 + $5 } END {
+    print "| Kubernetes conformance tests (not a certification) | " passed " of " all " pass |"
+    exit passed == 0 || passed < all }' "$work/page"
+  return $code
+}
+
+run_failover-full() {
+  local code=0
+  summarized bench/failover full-node --binary "$binary" || code=$?
+  summarized bench/failover full-node --volumes --binary "$binary"
+  return $code
+}
 
 run_false-alarms() {
   trireme up --no-egress --storage

@@ -1,0 +1,118 @@
+# The part of tests/system/run that holds a qualification to one build, and records what that build did.
+# shellcheck shell=bash disable=SC2154
+
+# qualification COMMAND ARGUMENT...: a function of __main__.py.
+qualification() { env -C "$checkout" python3 -B -X utf8 "$system/qualification" "$@" <<< "$(catalog)"; }
+
+refuse() { echo "run: $*" >&2; exit 2; }
+checksum() { sha256sum < "$1" | cut -c1-64; }
+copy_of() { echo "$checkout/artifacts/qualification-${1:0:12}/trireme"; }
+is_intact() { [[ -f $(copy_of "$1") && $(checksum "$(copy_of "$1")") == "$1" ]]; }
+
+lock_record() {
+  require python3 git flock
+  mkdir -p "$checkout/artifacts" && exec 9> "$checkout/artifacts/.qualification.lock" || exit 1
+  flock -n 9 || refuse "a qualification is running in this checkout"
+}
+
+# has_sources_of COMMIT: whether the checkout would build the same product.
+has_sources_of() {
+  local paths=(src 'Directory.*.props' global.json)
+  git -C "$checkout" diff --quiet "$1" -- "${paths[@]}" 2> /dev/null &&
+    outputs '' git -C "$checkout" ls-files --others --exclude-standard -- "${paths[@]}" 2> /dev/null
+}
+
+# Prints the variables of the environment that a test reads, and that can therefore shorten it or select its parts.
+test_settings() {
+  local name
+  for name in $(grep -rhoIsE '\$\{[A-Z][A-Z0-9_]*:?[-=+]' "$system" "$checkout/bench" | tr -d '${:=+-' | sort -u); do
+    case $name in
+      CLEANUP_SECONDS | CONFORMANCE_IMAGES | HOME | LAB | MIRROR | PATH | TMPDIR | TRIREME_ENGINES | TRIREME_LABS) continue ;;
+    esac
+    printenv "$name" | grep -q . || continue
+    # The record is published, so it gets no paths or addresses.
+    if [[ ${!name} =~ ^[A-Za-z0-9\ *_-]+$ ]]; then echo "$name=${!name}"; else echo "$name"; fi
+  done
+}
+
+# Sets $judged to the steps that decide the exit code, and $selected to those that will run.
+plan_qualification() {
+  local pending
+  lock_record
+  pending=$(qualification pending) || exit
+  mapfile -t settings < <(test_settings; [ -z "$time_limit" ] || echo "--time-limit $time_limit")
+  judged=("${selected[@]}") resumed=''
+  [ ${#selected[@]} = 0 ] || return 0
+  [ ${#settings[@]} = 0 ] || refuse "name the steps that are to run with ${settings[*]}; they will count as aided"
+  judged=("${names[@]}")
+  read -ra selected <<< "$pending"
+  [ -n "$binary" ] || resumed=$(qualification last_build) || exit
+}
+
+# Sets $version, $commit and $sha256, and $binary to a copy that later builds of the checkout leave alone.
+pin_build() {
+  local given=$binary wanted='' reported
+  if [ -n "$resumed" ]; then
+    read -r version commit wanted <<< "$resumed"
+    has_sources_of "$commit" || refuse "the sources have changed since $version, the record's build. Name the steps to" \
+      "repeat with a new build, continue with --binary, or delete tests/qualification.jsonl to start again"
+    [ ${#selected[@]} -gt 0 ] || return 0
+    if is_intact "$wanted"; then binary=$(copy_of "$wanted"); fi
+  fi
+  provide_binary || [ -z "$interrupted" ] || exit 130
+  [ -n "$binary" ] || fail "the build failed: see $results/build.log"
+  [[ $binary == */trireme ]] || refuse "the binary must be named trireme, in a directory of its own"
+  reported=$("$binary" --version)
+  [[ $reported =~ ^([0-9]+\.[0-9]+\.[0-9]+)\+([0-9a-f]{40})$ ]] ||
+    refuse "$binary is not the native build of a commit: its version is '$reported'"
+  version=${BASH_REMATCH[1]} commit=${BASH_REMATCH[2]} sha256=$(checksum "$binary")
+  [ -n "$given" ] || has_sources_of "$commit" ||
+    refuse "the sources differ from the build's commit ${commit:0:12}: commit them, and run 'eng/publish --native'"
+  [ "${wanted:-$sha256}" = "$sha256" ] ||
+    refuse "the record's binary is gone, and the checkout's differs: pass --binary to continue with either"
+  keep_copy || fail "$binary could not be copied"
+  # The copy takes its engines from the directory beside its own.
+  (cd "$checkout" && eng/install build && eng/engines artifacts/trireme-engines) &> "$results/engines.log" 9>&- ||
+    fail "the engines could not be built: see $results/engines.log"
+  say "qualifying $version, commit ${commit:0:12}, SHA-256 $sha256"
+}
+
+# With the files beside it, as eng/release packages them.
+keep_copy() {
+  local copy
+  copy=$(copy_of "$sha256")
+  if ! is_intact "$sha256"; then
+    cp -rT --remove-destination "${binary%/*}" "${copy%/*}" && is_intact "$sha256" || return
+  fi
+  binary=$copy
+}
+
+describe_host() {
+  echo "$(nproc) cores of $(sed -n 's/^model name[^:]*: //p' /proc/cpuinfo | grep -m1 . || uname -m)," \
+    "$(awk '$1 == "MemTotal:" { printf "%.0f", $2 / 2^20 }' /proc/meminfo) GiB, Linux $(uname -r | cut -d. -f1,2)"
+}
+
+# The qualification itself changes the record and the pages.
+describe_checkout() {
+  git -C "$checkout" rev-parse HEAD | tr -d '\n'
+  outputs '' git -C "$checkout" status --porcelain -- . ':!README.md' ':!docs' ':!tests/qualification.*' 2> /dev/null ||
+    echo ', modified'
+}
+
+# add_to_record NAME RESULT SECONDS DETAIL
+add_to_record() {
+  local result=$2 subject=source
+  case $2:$4 in
+    skipped:interrupted) return ;;
+    skipped:*) result='not run' ;;
+    failed:interrupted*) result=interrupted ;;
+  esac
+  if uses_binary "$1"; then subject=binary; fi
+  qualification add "$work/summary" "step=$1" "result=$result" "detail=$4" "seconds=$3" \
+    "date=$(date -u -d "$3 seconds ago" +%FT%RZ)" "version=$version" "commit=$commit" "sha256=$sha256" \
+    "subject=$subject" "checkout=$(describe_checkout)" "host=$(describe_host)" "${settings[@]/#/help=Run with }" ||
+    fail "the result of $1 could not be recorded"
+  # A step compares the pages with the record. A page that cannot be written is reported again at the end.
+  qualification write_pages
+  is_intact "$sha256" || fail "the binary has changed, so no further step can run"
+}
