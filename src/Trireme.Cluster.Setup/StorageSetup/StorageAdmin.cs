@@ -87,14 +87,14 @@ public sealed class StorageAdmin(IApiClient client, TimeProvider time, Action<st
     {
         var health = await Readiness.ReadAsync(ReportAsync, cancellationToken);
         var found = await client.FindAsync<Node>(null, node, cancellationToken);
-        if (found is null && !health.Nodes().Contains(node))
+        var witness = found is null
+            ? (await WitnessRecords.ReadAsync(client, [], cancellationToken)).Find(other => other.Name == node)
+            : null;
+        if (found is null && witness is null && !health.Nodes().Contains(node))
         {
             throw new PhaseException($"Node {node} is not part of replicated storage: see 'trireme storage status'");
         }
 
-        var witness = found is null
-            ? (await WitnessRecords.ReadAsync(client, [], cancellationToken)).Find(other => other.Name == node)
-            : null;
         var removal = (witness?.Report is { } report ? new(node, report.MachineId) : RemovalOf(node, found)) with
         {
             Force = force,
@@ -194,6 +194,17 @@ public sealed class StorageAdmin(IApiClient client, TimeProvider time, Action<st
             .. StoragePreflight.SupportWarnings(nodes, time.GetUtcNow()),
         ];
         return report with { Warnings = [.. warnings.OfType<string>()] };
+    }
+
+    /// <summary>What each node and witness has last reported of itself, by its name.</summary>
+    public async Task<IReadOnlyDictionary<string, NodeReport>> MachineReportsAsync(CancellationToken cancellationToken)
+    {
+        var nodes = (await MachinesAsync(cancellationToken)).ConvertAll(StorageNode.Of);
+        return nodes
+            .Concat(await WitnessRecords.ReadAsync(client, nodes, cancellationToken))
+            .Where(machine => machine.Report is not null)
+            .DistinctBy(machine => machine.Name)
+            .ToDictionary(machine => machine.Name, machine => machine.Report!);
     }
 
     /// <summary>The health report of a cluster that has storage enabled.</summary>

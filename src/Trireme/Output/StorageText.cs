@@ -1,7 +1,6 @@
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using Spectre.Console;
-using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Volumes;
 using Trireme.Cluster.Members;
 using Trireme.Primitives;
@@ -36,9 +35,8 @@ internal static class StorageText
         }
     }
 
-    public static void Write(StorageReport report, IEnumerable<Node> nodes)
+    public static void Write(StorageReport report, IReadOnlyDictionary<string, NodeReport> agents)
     {
-        var agents = nodes.ToDictionary(node => node.Metadata.Name!, StorageRecords.ReportOf);
         var machines = Tables.Create("NODE", "MONITOR", "CEPH", "MAY STOP");
         foreach (var node in report.Nodes())
         {

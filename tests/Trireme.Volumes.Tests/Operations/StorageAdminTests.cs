@@ -209,6 +209,33 @@ public sealed class StorageAdminTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task A_witness_can_be_removed_after_three_copies_have_taken_its_monitor()
+    {
+        _api.Seed(Status(Report(_time.GetUtcNow(), "abc")));
+        await SeedWitnessAsync();
+
+        await RefusedAsync("not part of", Admin.RemoveAsync("unknown", null, force: true, Token));
+        await RefusedAsync("keeps trying", Admin.RemoveAsync("w", null, force: true, Token));
+
+        var removal = Assert.Single((await StorageRecords.ReadAsync(_api, Token))!.Removals);
+        Assert.Equal(new StorageRemoval("w", "machine-w") { Force = true }, removal);
+    }
+
+    [Fact]
+    public async Task The_versions_of_Ceph_include_the_witness()
+    {
+        SeedNodes("silent");
+        await SeedWitnessAsync();
+
+        var reports = await Admin.MachineReportsAsync(Token);
+
+        Assert.Equal(
+            ["a 16.2.15", "b 16.2.15", "w 16.2.11"],
+            reports.Select(report => $"{report.Key} {report.Value.CephVersion}").Order(StringComparer.Ordinal)
+        );
+    }
+
+    [Fact]
     public async Task Orphans_are_listed_after_a_restore_and_can_be_taken_once()
     {
         var report = Report(_time.GetUtcNow(), "abc");
@@ -311,6 +338,12 @@ public sealed class StorageAdminTests : IAsyncDisposable
         var eviction = """{"apiVersion": "policy/v1", "kind": "Eviction"}"""u8.ToArray();
         using var response = await _api.SendAsync(HttpMethod.Post, path, eviction, "application/json", Token);
         return response.StatusCode;
+    }
+
+    private Task SeedWitnessAsync()
+    {
+        var report = new NodeReport("machine-w", "token", "192.0.2.9", [], [], []) { CephVersion = "16.2.11" };
+        return WitnessRecords.WriteAsync(_api, [new("w", report, IsReady: true)], Token);
     }
 
     private void SeedNodes(string third = "")

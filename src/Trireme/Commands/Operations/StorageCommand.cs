@@ -1,7 +1,6 @@
 using System.CommandLine;
 using Microsoft.Extensions.Logging.Abstractions;
 using Trireme.Api;
-using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Volumes;
 using Trireme.Client;
 using Trireme.Cluster.Members;
@@ -221,7 +220,7 @@ internal static class StorageCommand
             }
             else
             {
-                StorageText.Write(report, (await client.ListAsync<Node>(null, null, cancellationToken)).Items);
+                StorageText.Write(report, await admin.MachineReportsAsync(cancellationToken));
             }
 
             return report.State is StorageState.Healthy or StorageState.Degraded
