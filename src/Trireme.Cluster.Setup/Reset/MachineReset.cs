@@ -47,7 +47,7 @@ public sealed class MachineReset(MachineDirectory directory, ILoggerFactory logg
         ["nft", "delete", "table", "ip6", "trireme-proxy"], ["nft", "delete", "table", "ip6", StorePortRules.Table], ["nft", "delete", "table", "ip6", "trireme-dns"],
         ["ip", "route", "del", "local", $"{ClusterDefaults.NodeLocalDnsIPv6}", "dev", "lo"], ["ip", "-6", "route", "flush", "proto", "84"],
         ["ip", "link", "delete", "trireme-vxlan"], ["ip", "link", "delete", "trireme-wg"], ["nft", "delete", "table", "inet", "trireme-overlay"],
-        ["nft", "delete", "table", "inet", PublicPortRules.Table],
+        ["nft", "delete", "table", "inet", PublicPortRules.Table], ["nft", "delete", "table", "inet", "trireme-sides"],
     ];
 
     private readonly ILogger _logger = loggerFactory.CreateLogger("Reset");
