@@ -9,7 +9,9 @@ public sealed class SystemLibraryTests : IDisposable
         answer() { echo "$2"; return "$1"; }
         third_try() { ((++tries == 3)); }
         step_known() { true; }
-        tries=0
+        adapt() { echo "${1/real/lab}"; }
+        tries=0 tutorial=page
+        printf '%s\n' '```sh' 'place=real' 'echo $place' '```' '```sh' 'ls absent' true '```' > page
         printf '%s\n' 1 2 > two; printf '%s\n' 1 2 3 > three; printf '%s\n' 1 22 > other; : > empty
         printf '%s\n' '1 1 ok a' '2 2 failed b' '3 3 failed b' '6 4 ok b' '7 5 failed c' > requests
         """;
@@ -30,6 +32,7 @@ public sealed class SystemLibraryTests : IDisposable
     [InlineData("printf '%s memory a %s\\n' 4 50 5 50 6 50 7 54 8 900 9 52 > s; stays_level s")]
     [InlineData("within 100 third_try; await true")]
     [InlineData("check true; report_checks")]
+    [InlineData("prints '^lab$' follow 1")]
     [InlineData("require bash; require_steps known; lab=new require_new_lab")]
     public async Task A_good_case_passes_without_firing_an_error_trap(string check)
     {
@@ -82,6 +85,8 @@ public sealed class SystemLibraryTests : IDisposable
     [InlineData("check false; check true; report_checks", "1 of 2")]
     [InlineData("nested() { check false; true; }; check nested; report_checks", "1 of 2")]
     [InlineData("check_that 'no command'; report_checks", "1 of 1")]
+    [InlineData("follow 2", "absent")]
+    [InlineData("follow 3; true", "no block 3")]
     [InlineData("report_checks", "0 of 0")]
     [InlineData("require bash absent-program; true", "needs absent-program")]
     [InlineData("require_steps known typo; true", "unknown step 'typo'")]

@@ -29,7 +29,7 @@ bench-over-etcd    60 binary kubectl | 5,000 simulated nodes on etcd meet the la
 bench-scheduler    60 binary dotnet | Measures the scheduler at 5,000 nodes
 bench-size         45 lab | The cost of a worker does not grow with the cluster
 bench-storage      45 lab dotnet ceph-osd fio | Measures replicated volumes beside local ones
-cluster-file       45 lab ceph-osd mmdebstrap ssh openssl rpmbuild | A cluster with storage is rebuilt from its export
+cluster-file       60 lab busybox curl minio ceph-osd mmdebstrap ssh openssl rpmbuild | A cluster with storage is rebuilt from its export, and two sides from a backup
 conformance       100 lab dotnet ginkgo e2e.test $CONFORMANCE_IMAGES | Kubernetes' conformance suite passes
 disaster           60 lab curl helm python3 minio ceph-osd mmdebstrap ssh openssl rpmbuild | Databases survive a deletion, a bad change and a lost site
 disk-budget        20 lab curl docker-registry | A node that is full of old images still copies images, and provides and expands volumes
@@ -73,7 +73,7 @@ storage-faults    240 lab dotnet ceph-osd | PostgreSQL loses no acknowledged tra
 storage-sides     240 lab dotnet ceph-osd | PostgreSQL on two sides serves in time and loses nothing in seeded faults, with 1+1 and 2+2 machines
 storage-lifecycle  90 lab busybox ceph-osd | A replicated volume loses no write through maintenance and a full pool
 storage-planted    45 root dotnet ceph-osd | storage-faults finds two writers when the blocklist is skipped
-two-sides          60 lab python3 busybox ceph-osd mmdebstrap | Its tutorial works, and two sides lose no write through reboots, replacements and a change of layout
+two-sides          90 lab python3 busybox curl ceph-osd mmdebstrap | Its tutorial works, and two sides lose no write through a split, reboots, replacements and growth
 upgrade            90 lab dotnet git curl | The last release upgrades and rolls back under traffic
 upgrade-older      90 lab dotnet git curl | The release before it does too
 upgrade-oldest     90 lab dotnet git curl | So does 0.2.0
@@ -227,6 +227,7 @@ run_storage-lifecycle() {
 
 run_two-sides() {
   "$system/two-sides-test" "$binary" "$lab"
+  "$system/two-sides-test" "$binary" "$lab" grow
   trireme up --no-egress --servers 2 --workers 2 --witness --storage
   KEEP_LAB=1 "$system/two-sides-test" "$binary" "$lab" servers three
 }

@@ -180,6 +180,18 @@ check_that() {
 check() { check_that "$*" "$@"; }
 report_checks() { echo "$failures of $checks checks failed"; ((checks > 0 && failures == 0)); }
 
+# follow NUMBER: runs that block of the page $tutorial, and stops at the first command that fails. The test defines
+# 'adapt LINE', which prints the command to run in its place.
+follow() {
+  local block line
+  block=$(awk -v wanted="$1" '/^```sh/ { inside = ++block == wanted; next } /^```/ { inside = 0 } inside' "$tutorial")
+  [ -n "$block" ] || fail "the tutorial has no block $1"
+  while IFS= read -r -u 3 line; do
+    say "$line"
+    line=$(adapt "$line") && eval "$line" || return
+  done 3<<< "$block"
+}
+
 # Labs. The test sets $binary and $lab; use_lab sets $kubeconfig and $root.
 trireme() { "$binary" "$@" --name "$lab"; }
 lab() { "$binary" lab "$1" --name "$lab" "${@:2}"; }
@@ -217,6 +229,22 @@ server.serve_forever()' "$(lab_host_address)" >> "$1" 2> /dev/null &
   head -1 "$1" | config set --from-file notifyWebhook=-
   : > "$1"
 }
+
+# serve_s3 ADDRESS: starts MinIO on port 19000 with the data in ./s3 and the AWS_ credentials, and sets $minio to it.
+serve_s3() {
+  MINIO_ROOT_USER=$AWS_ACCESS_KEY_ID MINIO_ROOT_PASSWORD=$AWS_SECRET_ACCESS_KEY MINIO_BROWSER=off MINIO_UPDATE=off \
+    minio server --quiet --config-dir "$PWD/minio" --address "$1:19000" "$PWD/s3" >> minio.log 2>&1 &
+  minio=$!
+}
+
+# call_s3 METHOD URL [FLAG-OF-CURL...]
+call_s3() {
+  curl -fsS --noproxy '*' --aws-sigv4 aws:amz:us-east-1:s3 --user "$AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY" \
+    -H 'x-amz-content-sha256: UNSIGNED-PAYLOAD' -X "$@"
+}
+
+# The EXTRA_PACKAGES of bare hosts that run Ceph and mount its volumes.
+storage_host_packages=ceph-common,ceph-mon,ceph-mgr,ceph-mds,ceph-osd,ceph-fuse,qemu-system-common,qemu-utils,qemu-block-extra,xfsprogs,nftables,iproute2,procps,conntrack,keepalived
 
 # push_image REGISTRY-URL NAME DIRECTORY: uploads the directory as NAME:1, through files in the current one.
 push_image() {

@@ -48,6 +48,12 @@ firmware() {
   done
 }
 
+# load_image HOST ARCHIVE: stands in for a registry. It waits until the host's containerd runs.
+load_image() {
+  scp -q "$2" "$1:/var/tmp/image.tar" || return
+  until ssh -n "$1" 'test -e /var/lib/trireme/run/kubelet.pid && trireme phase images --image-tar /var/tmp/image.tar' &> /dev/null; do sleep 3; done
+}
+
 # For scripts: makes a lab of three bare systems, and sets $one, $two, $three and $virtual. Only 'up' makes a lab's
 # network, so it runs until the first machine has its settings.
 bare_lab() {
