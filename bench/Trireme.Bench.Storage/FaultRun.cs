@@ -7,6 +7,8 @@ namespace Trireme.Bench.Storage;
 /// <summary>Fails the machine of one of two databases, again and again, while clients write to both.</summary>
 internal sealed class FaultRun(StorageLab storage)
 {
+    private static readonly TimeSpan s_promisedFailover = TimeSpan.FromSeconds(45);
+
     private readonly Stopwatch _clock = Stopwatch.StartNew();
     private readonly List<(Database Database, Writer Writer)> _writers = [];
     private readonly Database[] _databases =
@@ -15,8 +17,9 @@ internal sealed class FaultRun(StorageLab storage)
         new(storage.Lab, "bench-b", ReplicatedStorage.StorageClass, 30542),
     ];
 
+    /// <returns>Whether each failover took no longer than promised.</returns>
     /// <exception cref="LabException">A check failed. The databases are kept for inspection.</exception>
-    public async Task RunAsync(IEnumerable<Scenario> scenarios, CancellationToken cancellationToken)
+    public async Task<bool> RunAsync(IEnumerable<Scenario> scenarios, CancellationToken cancellationToken)
     {
         await storage.PrepareAsync(cancellationToken);
         Report("storage is ready");
@@ -49,6 +52,9 @@ internal sealed class FaultRun(StorageLab storage)
             $"All {_writers.Sum(each => each.Writer.Commits.Count)} acknowledged transactions are stored"
         );
         await Task.WhenAll(_databases.Select(database => database.DeleteAsync(wait: false, cancellationToken)));
+        var misses = results.FindAll(result => result.Fault != Fault.AllOff && result.Outage > s_promisedFailover);
+        misses.ForEach(miss => Console.WriteLine($"MISSED: {miss.Fault} took {miss.Outage.TotalSeconds:0.0} s"));
+        return misses.Count == 0;
     }
 
     private async Task<Result> InjectAsync(Scenario scenario, CancellationToken cancellationToken)

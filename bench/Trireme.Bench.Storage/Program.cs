@@ -41,11 +41,10 @@ faults.SetAction(
             var scenarios = Enumerable
                 .Range(parsed.GetValue(first), parsed.GetValue(seeds))
                 .Select(seed => Scenario.Of(seed, parsed.GetValue(only)));
-            await new FaultRun(new StorageLab(lab, parsed.GetRequiredValue(image))).RunAsync(
+            return await new FaultRun(new StorageLab(lab, parsed.GetRequiredValue(image))).RunAsync(
                 scenarios,
                 cancellationToken
             );
-            return true;
         })
 );
 
