@@ -21,15 +21,12 @@ internal sealed class SplitWatch(
     private const int MaxSuspectPorts = 8;
     private static readonly TimeSpan s_restInterval = TimeSpan.FromSeconds(3);
     private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(0.25);
-    private static readonly TimeSpan s_stallInterval = TimeSpan.FromSeconds(0.9);
     private static readonly TimeSpan s_answerLifetime = TimeSpan.FromSeconds(4);
 
     private readonly SideFilter _filter = new(time);
     private readonly SideFile _standing = new(SideFile.DefaultPath, time);
     private readonly LinkProbe _probe = new(address, time);
-    private readonly StalledConnections _connections = new(address.AddressFamily);
-    private List<IPEndPoint> _stalled = [];
-    private long _stallsReadAt;
+    private readonly StalledConnections _stalled = new(time);
     private SplitVerdict _verdict;
     private long _answeredAt = time.GetTimestamp();
 
@@ -38,7 +35,7 @@ internal sealed class SplitWatch(
         while (true)
         {
             var hasSides = File.Exists(directory.Sides);
-            var hasSymptoms = hasSides && (unreachablePeers().Any() || StalledCephPeers().Count > 0);
+            var hasSymptoms = hasSides && (unreachablePeers().Any() || _stalled.Read().Count > 0);
             if (hasSymptoms || _verdict != SplitVerdict.None)
             {
                 await RoundAsync(cancellationToken);
@@ -72,7 +69,7 @@ internal sealed class SplitWatch(
         var other = plan.OtherThan(own.Name);
         var servers = other.Machines.Where(machine => machine.IsServer).Select(AddressOf);
         var hasLostServers = !servers.Except(unreachablePeers()).Any();
-        var stalled = StalledCephPeers().Where(peer => other.Addresses().Contains(peer.Address));
+        var stalled = _stalled.Read().Where(peer => other.Addresses().Contains(peer.Address));
         List<int> suspects = [.. stalled.Select(peer => peer.Port).Distinct().Take(MaxSuspectPorts)];
         if (_verdict == SplitVerdict.None && !hasLostServers && !LinkProbe.IsOutage(suspects.Count))
         {
@@ -102,20 +99,6 @@ internal sealed class SplitWatch(
     }
 
     private static IPAddress AddressOf(SideMachine machine) => IPAddress.Parse(machine.Address);
-
-    private List<IPEndPoint> StalledCephPeers()
-    {
-        if (time.GetElapsedTime(_stallsReadAt) >= s_stallInterval)
-        {
-            _stallsReadAt = time.GetTimestamp();
-            _stalled =
-            [
-                .. _connections.Read().Where(peer => peer.Port is >= CephConfig.FirstPort and < CephConfig.WitnessPort),
-            ];
-        }
-
-        return _stalled;
-    }
 
     private async Task FollowAsync(SplitVerdict verdict, List<IPAddress> others, CancellationToken cancellationToken)
     {

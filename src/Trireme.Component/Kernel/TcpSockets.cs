@@ -31,13 +31,18 @@ public static partial class TcpSockets
     private const ushort GetTcpSockets = 18;
     private const ushort DumpRequest = 0x301;
     private const byte Inet = 2;
-    private const int Established = 1;
-    private const int Listening = 10;
+    private const int Established = 1 << 1;
+    private const int Connecting = 1 << 2;
+    private const int Closing = 1 << 4;
+    private const int Listening = 1 << 10;
+    private const byte RetransmissionTimer = 1;
     private const int InfoAttribute = 2;
     private const int HeaderLength = 16;
     private const int RequestLength = HeaderLength + 60;
 
     // Offsets in struct inet_diag_msg.
+    private const int Timer = 2;
+    private const int Retransmissions = 3;
     private const int OwnPort = 4;
     private const int PeerPort = 6;
     private const int OwnAddress = 8;
@@ -76,6 +81,14 @@ public static partial class TcpSockets
         ];
     }
 
+    /// <summary>The peers to which a segment was sent again this many times, without an acknowledgement.</summary>
+    public static List<IPEndPoint> Unacknowledged(int retransmissions) =>
+        [
+            .. from message in Dump(Established | Connecting | Closing, ownPort: 0, peerPort: 0)
+            where message[Timer] == RetransmissionTimer && message[Retransmissions] >= retransmissions
+            select EndPointAt(message, PeerAddress, PeerPort),
+        ];
+
     /// <summary>Whether something listens at a port and has accepted every connection.</summary>
     public static bool HasAcceptedAll(int port) =>
         Dump(Listening, ownPort: port, peerPort: 0) is [_, ..] listeners
@@ -95,8 +108,8 @@ public static partial class TcpSockets
                 var sinceSent = BitConverter.ToUInt32(info[LastDataSent..]);
                 var isUnanswered = received > 0 && (sent == 0 || sinceSent > silence);
                 return new(
-                    EndPointAt(OwnAddress, OwnPort),
-                    EndPointAt(PeerAddress, PeerPort),
+                    EndPointAt(message, OwnAddress, OwnPort),
+                    EndPointAt(message, PeerAddress, PeerPort),
                     TimeSpan.FromMilliseconds(silence),
                     received,
                     sent
@@ -111,16 +124,16 @@ public static partial class TcpSockets
         }
 
         return null;
-
-        IPEndPoint EndPointAt(int address, int port) =>
-            new(
-                new IPAddress(message.AsSpan(address, message[0] == Inet ? 4 : 16)),
-                BinaryPrimitives.ReadUInt16BigEndian(message.AsSpan(port))
-            );
     }
 
+    private static IPEndPoint EndPointAt(byte[] message, int address, int port) =>
+        new(
+            new IPAddress(message.AsSpan(address, message[0] == Inet ? 4 : 16)),
+            BinaryPrimitives.ReadUInt16BigEndian(message.AsSpan(port))
+        );
+
     // The kernel filters by each port that is not zero.
-    private static List<byte[]> Dump(int state, int ownPort, int peerPort)
+    private static List<byte[]> Dump(int states, int ownPort, int peerPort)
     {
         List<byte[]> messages = [];
         var descriptor = Libc.Socket(AfNetlink, RawNonBlockingCloseOnExec, NetlinkSockDiag);
@@ -139,7 +152,7 @@ public static partial class TcpSockets
         request[HeaderLength + 3] = 1 << (InfoAttribute - 1);
         BinaryPrimitives.WriteUInt16BigEndian(request.AsSpan(HeaderLength + 4), (ushort)ownPort);
         BinaryPrimitives.WriteUInt16BigEndian(request.AsSpan(HeaderLength + 6), (ushort)peerPort);
-        MemoryMarshal.Write(request.AsSpan(HeaderLength + 52), 1 << state);
+        MemoryMarshal.Write(request.AsSpan(HeaderLength + 52), states);
         if (Libc.Send(socket, request, request.Length, 0) > 0)
         {
             ReadAll(socket, messages);

@@ -3,6 +3,7 @@ using System.Net.Sockets;
 using Trireme.Api;
 using Trireme.Cluster.Members;
 using Trireme.Cluster.Sides;
+using Trireme.TestKit;
 
 namespace Trireme.Volumes.Tests.Sides;
 
@@ -14,20 +15,21 @@ public sealed class LinkProbeTests : IDisposable
 
     public void Dispose() => _sockets.ForEach(socket => socket.Dispose());
 
-    [Theory]
-    [InlineData("0200630A", "10.99.0.2")]
-    [InlineData("000099FD000000000000000002000000", "fd99::2")]
-    public void Only_peers_that_acknowledge_nothing_are_stalled(string hex, string address)
+    [Fact]
+    public async Task Only_a_peer_that_acknowledges_nothing_is_stalled()
     {
-        string[] table =
-        [
-            "  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode",
-            $"   0: {hex}:C350 {hex}:1A90 01 00000010:00000000 01:00000020 0000000A     0        0 11 2",
-            $"   1: {hex}:C351 {hex}:1A91 01 00000010:00000000 01:00000020 00000002     0        0 12 2",
-            $"   2: {hex}:C352 {hex}:1A92 01 00100000:00000000 04:00000020 00000000     0        9 13 2",
-        ];
+        var address = IPAddress.Parse("127.70.1.1");
+        var (silent, hung) = (new IPEndPoint(address, 6800), new IPEndPoint(address, 6801));
+        Silence(silent);
+        Silence(hung);
+        await _sockets[^1].SendAsync(new byte[100], TestContext.Current.CancellationToken);
+        using var client = new Socket(address.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
+        var connections = new StalledConnections(TimeProvider.System);
 
-        Assert.Equal([new(IPAddress.Parse(address), 6800)], StalledConnections.Parse(table));
+        _ = client.ConnectAsync(silent, TestContext.Current.CancellationToken).AsTask();
+
+        await Eventually.HoldsAsync(() => connections.Read().Contains(silent), "the connection counts as stalled");
+        Assert.DoesNotContain(hung, connections.Read());
     }
 
     [Theory]
