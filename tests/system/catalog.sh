@@ -135,7 +135,11 @@ run_soak() { TRIREME_BINARY=$binary ./test endtoend --soak; }
 run_soak-volumes() { ./test volumes --soak; }
 run_starvation() { "$system/starvation" "$binary" "$lab"; }
 run_storage-faults() { summarized bench/storage faults --binary "$binary"; }
-run_storage-sides() { bench/storage sides --binary "$binary"; bench/storage sides --workers --seeds 16 --binary "$binary"; }
+run_storage-sides() {
+  bench/storage sides --seeds 12 --binary "$binary"
+  bench/storage sides --seeds 12 --workers --binary "$binary"
+  bench/storage sides --sequences --binary "$binary"
+}
 run_upgrade() { "$system/upgrade-test" --new "$binary"; }
 run_upgrade-older() { "$system/upgrade-test" --old e0803c72 --new "$binary"; }
 run_upgrade-oldest() { "$system/upgrade-test" --old b074c2c3 --new "$binary"; }
