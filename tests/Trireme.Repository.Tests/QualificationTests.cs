@@ -124,6 +124,7 @@ public sealed class QualificationTests : IAsyncLifetime
 
         await RunAsync($"{CommitChange}; {Qualify} speed");
 
+        Assert.Contains("0 not run, across 2 builds", await RunAsync($"cat {Page}"), StringComparison.Ordinal);
         Assert.Equal("Tested Tested Tested Tried", await StatusesAsync());
         Assert.Matches(@"\| passed \| 0\.5\.1 ", await ResultRowAsync("shard-main"));
         Assert.Matches(
@@ -148,6 +149,23 @@ public sealed class QualificationTests : IAsyncLifetime
         Assert.Contains(note, await ResultRowAsync("speed"), StringComparison.Ordinal);
         Assert.Equal("Tested Tested Aided Tried", await StatusesAsync());
         Assert.EndsWith("qualification.md), aided |", await FigureAsync(), StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData(
+        $"touch fail-speed; {Qualify} speed; rm fail-speed; git commit -qm record --allow-empty; eng/publish",
+        "on a retry"
+    )]
+    [InlineData(
+        $"echo 'echo == FAILED; kill -TERM $PPID; sleep 170' > hook-speed; {Qualify} speed; rm hook-speed",
+        "on a retry"
+    )]
+    [InlineData("echo >> tests/system/catalog.sh", "with uncommitted changes")]
+    public async Task A_rebuild_an_interruption_or_an_edited_test_gives_no_unaided_pass(string commands, string aid)
+    {
+        await RunAsync($"{commands}; {Qualify} speed", exitCode: 3);
+
+        Assert.Contains($"| **passed {aid}** |", await ResultRowAsync("speed"), StringComparison.Ordinal);
     }
 
     [Fact]

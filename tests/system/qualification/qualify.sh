@@ -95,7 +95,7 @@ describe_host() {
 # The qualification itself changes the record and the pages.
 describe_checkout() {
   git -C "$checkout" rev-parse HEAD | tr -d '\n'
-  outputs '' git -C "$checkout" status --porcelain -- . ':!README.md' ':!docs' ':!tests/qualification.*' 2> /dev/null ||
+  outputs '' git -C "$checkout" status --porcelain -uno -- . ':!README.md' ':!docs' ':!tests/qualification.*' 2> /dev/null ||
     echo ', modified'
 }
 
@@ -105,11 +105,13 @@ add_to_record() {
   case $2:$4 in
     skipped:interrupted) return ;;
     skipped:*) result='not run' ;;
-    failed:interrupted*) result=interrupted ;;
+    # A test goes on after a failed check, so stopping it must not hide one.
+    failed:interrupted*) grep -qE '^== FAILED|^MISSED:' "$results/$1.log" || result=interrupted ;;
   esac
   if uses_binary "$1"; then subject=binary; fi
   qualification add "$work/summary" "step=$1" "result=$result" "detail=$4" "seconds=$3" \
     "date=$(date -u -d "$3 seconds ago" +%FT%RZ)" "version=$version" "commit=$commit" "sha256=$sha256" \
+    "sources=$(git -C "$checkout" rev-parse -q --verify "$commit:src" || echo "$sha256")" \
     "subject=$subject" "checkout=$(describe_checkout)" "host=$(describe_host)" "${settings[@]/#/help=Run with }" ||
     fail "the result of $1 could not be recorded"
   # A step compares the pages with the record. A page that cannot be written is reported again at the end.

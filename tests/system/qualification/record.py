@@ -34,6 +34,7 @@ class Attempt:
     version: str
     commit: str
     sha256: str
+    sources: str  # The tree of src. Unlike the checksum, it stays the same across commits that leave the product alone.
     subject: str  # "source" if the step compiled the build's sources and did not run its binary.
     checkout: str  # The commit of the tests.
     host: str
@@ -88,12 +89,17 @@ class Record:
         return next((attempt for attempt in reversed(self.attempts_at(step)) if attempt.is_finished), None)
 
     def aids(self, step):
-        """Why the step's pass is not an unaided one. Once a binary has failed a step, each of its passes is a retry."""
+        """Why the step's pass is not an unaided one. Once sources have failed a step, each of their passes is a retry."""
         latest = self.latest(step)
         if latest is None or latest.result != PASSED:
             return []
-        has_failed = any((old.result, old.sha256) == (FAILED, latest.sha256) for old in self.attempts_at(step))
-        return (["on a retry"] if has_failed else []) + (["with help"] if latest.help else [])
+        has_failed = any((old.result, old.sources) == (FAILED, latest.sources) for old in self.attempts_at(step))
+        aids = {
+            "on a retry": has_failed,
+            "with help": latest.help,
+            "with uncommitted changes": latest.checkout.endswith("modified"),
+        }
+        return [aid for aid, applies in aids.items() if applies]
 
     def state(self, step):
         """PASSED, AIDED, FAILED or NOT_RUN."""
@@ -104,4 +110,6 @@ class Record:
 
     def totals(self, steps):
         states = [self.state(step) for step in steps]
-        return ", ".join(f"{states.count(state)} {state}" for state in (PASSED, AIDED, FAILED, NOT_RUN))
+        totals = ", ".join(f"{states.count(state)} {state}" for state in (PASSED, AIDED, FAILED, NOT_RUN))
+        builds = {attempt.sha256 for attempt in map(self.latest, steps) if attempt}
+        return totals if len(builds) < 2 else f"{totals}, across {len(builds)} builds"
