@@ -331,11 +331,7 @@ public sealed class StorageAdmin(IApiClient client, TimeProvider time, Action<st
     }
 
     /// <returns>The nodes that can take a disk, the layout, and whether storage is not enabled yet.</returns>
-    private async Task<(List<string> Nodes, StorageLayout Layout, bool IsNew)> PreflightAsync(
-        bool force,
-        LayoutWish wish,
-        CancellationToken cancellationToken
-    )
+    private async Task<EnablePlan> PreflightAsync(bool force, LayoutWish wish, CancellationToken cancellationToken)
     {
         var nodes = await MachinesAsync(cancellationToken);
         var isNew = await StorageHealth.ReadAsync(client, time, cancellationToken) is null;
@@ -387,7 +383,7 @@ public sealed class StorageAdmin(IApiClient client, TimeProvider time, Action<st
             }
 
             var suitable = nodes.Where(node => StoragePreflight.ObstacleOf(node, nodes, force) is null);
-            return ([.. suitable.Select(node => node.Metadata.Name!)], layout, isNew);
+            return new([.. suitable.Select(node => node.Metadata.Name!)], layout, isNew);
         }
 
         if (await StorageHealth.ReadAsync(client, time, cancellationToken) is null)
@@ -513,4 +509,6 @@ public sealed class StorageAdmin(IApiClient client, TimeProvider time, Action<st
     private async Task<Node> NodeAsync(string name, CancellationToken cancellationToken) =>
         await client.FindAsync<Node>(null, name, cancellationToken)
         ?? throw new PhaseException($"Node {name} does not exist: see 'kubectl get nodes'");
+
+    private sealed record EnablePlan(List<string> Nodes, StorageLayout Layout, bool IsNew);
 }
