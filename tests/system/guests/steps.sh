@@ -219,7 +219,7 @@ step_clock_jump() {
     check_that "the monitor is stopped, and the status says why" eventually prints "server-$victim is stopped because its clock" \
       trireme storage status
   done
-  set_clock "$victim" 0 && settles 60
+  set_clock "$victim" 0 && settles 30
 }
 
 step_clock_1970() {
