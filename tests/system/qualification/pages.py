@@ -119,7 +119,7 @@ def results_page(record, catalog):
         "",
         f"[The qualification](system-tests.md#qualify-a-release) writes this page from its record, `{FILE}`.",
         "A figure on another page comes from that record only if its row links here, or if it is on the",
-        "[page of conformance](conformance.md) and that step has passed below. All others are from earlier runs.",
+        "[page of conformance](conformance.md) and that step has passed below. All others were measured separately.",
         "",
     ]
     if not record.attempts:
