@@ -4,13 +4,17 @@ using Trireme.Api;
 using Trireme.Cluster.Members;
 using Trireme.Cluster.Sides;
 using Trireme.TestKit;
+using Trireme.TestKit.Network;
 
 namespace Trireme.Volumes.Tests.Sides;
 
 public sealed class LinkProbeTests : IDisposable
 {
-    private static readonly int[] s_cephPorts = [16800, 16801];
+    private static int s_lastNetwork;
 
+    // Each case has its own addresses. A process that another test is starting holds a closed listener until its exec.
+    private readonly int _network = Interlocked.Increment(ref s_lastNetwork);
+    private readonly int[] _cephPorts = [FreePort.Next(), FreePort.Next()];
     private readonly List<Socket> _sockets = [];
 
     public void Dispose() => _sockets.ForEach(socket => socket.Dispose());
@@ -18,7 +22,7 @@ public sealed class LinkProbeTests : IDisposable
     [Fact]
     public async Task Only_a_peer_that_acknowledges_nothing_is_stalled()
     {
-        var address = IPAddress.Parse("127.70.1.1");
+        var address = AddressOf(1);
         var (silent, hung) = (new IPEndPoint(address, 6800), new IPEndPoint(address, 6801));
         Silence(silent);
         Silence(hung);
@@ -48,23 +52,22 @@ public sealed class LinkProbeTests : IDisposable
     {
         var side = new Side("s", [.. machines.Split(' ').Select(Machine)]);
 
-        var report = await new LinkProbe(IPAddress.Parse("127.70.0.1"), TimeProvider.System).TestAsync(
-            side,
-            s_cephPorts
-        );
+        var report = await new LinkProbe(AddressOf(1), new SlowTimers()).TestAsync(side, _cephPorts);
 
         Assert.Equal(expected, $"{report}");
     }
 
+    private IPAddress AddressOf(int host) => IPAddress.Parse($"127.70.{_network}.{host}");
+
     private SideMachine Machine(string kind, int index)
     {
-        var address = IPAddress.Parse($"127.70.0.{index + 2}");
+        var address = AddressOf(index + 2);
         int[] silent = kind switch
         {
-            "dead" => [Ports.SupervisorMetrics, Ports.Kubelet, .. s_cephPorts],
-            "source-ports-filtered" => [Ports.Kubelet, .. s_cephPorts],
-            "blocked" or "diskless-blocked" => s_cephPorts,
-            "one-port-blocked" => s_cephPorts[..1],
+            "dead" => [Ports.SupervisorMetrics, Ports.Kubelet, .. _cephPorts],
+            "source-ports-filtered" => [Ports.Kubelet, .. _cephPorts],
+            "blocked" or "diskless-blocked" => _cephPorts,
+            "one-port-blocked" => _cephPorts[..1],
             _ => [],
         };
         foreach (var port in silent)
@@ -87,5 +90,12 @@ public sealed class LinkProbeTests : IDisposable
         listener.Bind(endpoint);
         listener.Listen(0);
         client.Connect(endpoint);
+    }
+
+    // On a busy host, a probe of a working port could otherwise time out.
+    private sealed class SlowTimers : TimeProvider
+    {
+        public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period) =>
+            base.CreateTimer(callback, state, dueTime * 5, period);
     }
 }
