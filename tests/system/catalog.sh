@@ -44,6 +44,7 @@ firewall           30 binary root mmdebstrap | Preflight's commands fix ufw, fir
 gitops             60 lab curl git python3 openssl lego pebble argocd oauth2-proxy redis-server | From Git to HTTPS with no failed request
 guests            180 binary root amd64 mmdebstrap ssh curl jq python3 kubectl gcc make flex bison bc | Three servers on separate kernels lose no write in 20 faults
 guests-debian-13  180 binary root amd64 mmdebstrap ssh curl jq python3 kubectl gcc make flex bison bc | The same on Debian 13, with its Ceph
+guests-sides       60 binary root amd64 mmdebstrap ssh curl jq python3 kubectl gcc make flex bison bc | Two sides on Debian 13 serve within 30 s of a power cut and of a broken link
 guests-upgrade     90 binary root amd64 dotnet git mmdebstrap ssh curl jq python3 kubectl gcc make flex bison bc | Release 0.3.0 upgrades there, under mounted volumes
 import             20 binary root etcd jq kubectl helm kubeadm kube-apiserver kube-controller-manager | 'import' from Kubernetes
 incidents          30 lab python3 ceph-osd | The causes of public reports are repaired or reported within three minutes
@@ -113,6 +114,7 @@ run_firewall() { "$system/firewall-test" "$binary"; }
 run_gitops() { "$system/gitops-test" "$binary" "$lab"; }
 run_guests() { "$system/guests-test" "$binary" "$lab"; }
 run_guests-debian-13() { SUITE=trixie "$system/guests-test" "$binary" "$lab"; }
+run_guests-sides() { SIDES=1 SUITE=trixie "$system/guests-test" "$binary" "$lab"; }
 run_guests-upgrade() { old=$(binary_of e0803c72); PREVIOUS=$old "$system/guests-test" "$binary" "$lab" boot create shops upgrade power_cut; }
 run_import() { "$system/import-test" "$binary" "$(dirname "$(type -P kube-apiserver)")"; }
 run_large-store() { TRIREME=$binary "$system/large-store"; }

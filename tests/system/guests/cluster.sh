@@ -23,10 +23,11 @@ cluster_file() {
   echo 'settings:'
   for setting in "virtualIP: $virtual_ip" "${@:2}"; do echo "  $setting"; done
   echo 'hosts:'
-  for number in 1 2 3; do
+  for number in "${nodes[@]}"; do
     printf '%s\n' "  - name: server-$number" '    role: server' "    zone: zone-$number" \
       "    ssh: root@$(address_of $number)" "    disks: [{device: $ceph_disk}]"
   done
+  [ -z "${SIDES:-}" ] || echo "  - {name: server-3, role: witness, zone: zone-3, ssh: root@$(address_of 3)}"
 }
 
 apply_file() { cat > "$work/cluster.yaml" && in_guest_time "$1" cluster apply -f "$work/cluster.yaml" --yes < /dev/null; }

@@ -21,7 +21,7 @@ step_create() {
 step_shops() {
   local number postgres job jobs=()
   postgres=$("$checkout/examples/postgres/image") || return
-  for number in 1 2 3; do load_image $number "$postgres" & jobs+=($!); done
+  for number in "${nodes[@]}"; do load_image $number "$postgres" & jobs+=($!); done
   for job in "${jobs[@]}"; do wait "$job" || return; done
   open_shop rbd ReadWriteOnce && open_shop cephfs ReadWriteMany || return
   await shop rbd orders && await shop cephfs orders
