@@ -28,4 +28,10 @@ internal enum SideFault
 
     /// <summary>It rejects what is sent to them, with an ICMP error.</summary>
     CephRejected,
+
+    /// <summary>It answers it with TCP resets, as if the daemons had stopped.</summary>
+    CephReset,
+
+    /// <summary>It answers all TCP with resets, and all UDP with ICMP errors.</summary>
+    AllReset,
 }

@@ -97,6 +97,8 @@ internal sealed class SideNetwork(BenchLab lab) : IAsyncDisposable
         {
             Traffic.Ceph => [$"tcp dport {Ports} drop"],
             Traffic.CephRejected => [$"tcp dport {Ports} reject"],
+            Traffic.CephReset => [$"tcp dport {Ports} reject with tcp reset"],
+            Traffic.AllReset => ["meta l4proto tcp reject with tcp reset", "meta l4proto udp reject"],
             _ => [$"tcp dport != {Ports} tcp sport != {Ports} drop", "meta l4proto udp drop"],
         };
     }

@@ -119,6 +119,8 @@ internal sealed partial class SideRun(StorageLab storage, SideNetwork network)
                 or SideFault.CephBlocked
                 or SideFault.CephBlockedOneWay
                 or SideFault.CephRejected
+                or SideFault.CephReset
+                or SideFault.AllReset
                 or SideFault.OnlyCephPasses;
 
     /// <summary>Puts each database on a side, and waits until its clients have written.</summary>
@@ -171,6 +173,8 @@ internal sealed partial class SideRun(StorageLab storage, SideNetwork network)
             SideFault.CephBlocked => new([], [], Cut.BothWays(victim, other, Traffic.Ceph)),
             SideFault.CephBlockedOneWay => new([], [], [new(victim, other, Traffic.Ceph)]),
             SideFault.CephRejected => new([], [], Cut.BothWays(victim, other, Traffic.CephRejected)),
+            SideFault.CephReset => new([], [], Cut.BothWays(victim, other, Traffic.CephReset)),
+            SideFault.AllReset => new([], [], Cut.BothWays(victim, other, Traffic.AllReset)),
             SideFault.OnlyCephPasses => new([], [], Cut.BothWays(victim, other, Traffic.AllButCeph)),
             _ => new([], [], link),
         };

@@ -10,6 +10,12 @@ internal enum Traffic
     /// <summary>The same, answered with an ICMP error.</summary>
     CephRejected,
     AllButCeph,
+
+    /// <summary>What is sent to Ceph's ports, answered with a TCP reset.</summary>
+    CephReset,
+
+    /// <summary>Everything, answered as by a machine on which nothing listens.</summary>
+    AllReset,
 }
 
 /// <summary>Traffic that is dropped on the way from one site to another.</summary>

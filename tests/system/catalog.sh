@@ -138,8 +138,8 @@ run_soak-volumes() { ./test volumes --soak; }
 run_starvation() { "$system/starvation" "$binary" "$lab"; }
 run_storage-faults() { summarized bench/storage faults --binary "$binary"; }
 run_storage-sides() {
-  bench/storage sides --seeds 12 --binary "$binary"
-  bench/storage sides --seeds 12 --workers --binary "$binary"
+  bench/storage sides --seeds 14 --binary "$binary"
+  bench/storage sides --seeds 14 --workers --binary "$binary"
   bench/storage sides --sequences --binary "$binary"
 }
 run_upgrade() { "$system/upgrade-test" --new "$binary"; }

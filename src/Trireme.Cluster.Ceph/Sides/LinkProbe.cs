@@ -1,5 +1,4 @@
 using System.Net;
-using System.Net.Sockets;
 using Trireme.Api;
 using Trireme.Cluster.Daemons;
 using Trireme.Cluster.Members;
@@ -8,7 +7,7 @@ namespace Trireme.Cluster.Sides;
 
 /// <summary>Tests the link to the other side. Its probes pass the <see cref="SideFilter"/>.</summary>
 /// <remarks>The failure detector cannot tell: its verdicts outlast a fault, and the filter drops its probes.</remarks>
-internal sealed class LinkProbe(IPAddress own, TimeProvider time)
+internal sealed class LinkProbe(IPAddress address, TimeProvider time)
 {
     private const int ProbedMachines = 5;
     private const int SourcePorts = CephConfig.LastProbePort - CephConfig.FirstProbePort + 1;
@@ -17,82 +16,89 @@ internal sealed class LinkProbe(IPAddress own, TimeProvider time)
     private const int PortsOfAnOutage = 2;
     private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(0.4);
 
+    // During a verdict Ceph closes its connections, but every machine with a disk uses the first ports.
+    private static readonly int[] s_firstPorts = [CephConfig.FirstPort, CephConfig.FirstPort + 1];
+
+    // A daemon keeps its ports when the one that had the first ones stops.
+    private static readonly int[] s_likelyPorts = [.. Enumerable.Range(CephConfig.FirstPort, 16)];
+
     private int _round;
 
+    /// <summary>Whether so many blocked ports of Ceph mean that volumes stall.</summary>
+    public static bool IsOutage(int blockedPorts) => blockedPorts >= PortsOfAnOutage;
+
+    /// <param name="own">This machine's side.</param>
     /// <param name="other">The other side.</param>
-    /// <param name="cephPorts">Those to try on its machines with disks. Others need not open them.</param>
-    public async Task<SplitReport> TestAsync(Side other, IReadOnlyCollection<int> cephPorts)
+    /// <param name="suspects">More ports of Ceph to try on its machines with disks. Others need not open them.</param>
+    public async Task<SplitReport> TestAsync(Side own, Side other, IEnumerable<int> suspects)
     {
-        // Some firewalls drop a connection that repeats the ports of one that has just ended.
-        _round = (_round + 1) % SourcePorts;
-        var source = new IPEndPoint(own, CephConfig.FirstProbePort + _round);
-        var machines = other.Machines.OrderByDescending(m => m.IsServer).ThenByDescending(m => m.HasDisks);
-        var results = await Task.WhenAll(machines.Take(ProbedMachines).Select(TestMachineAsync));
-        if (!results.Any(result => result.Answers))
+        var theirs = await SurveyAsync(other, [.. s_firstPorts.Union(suspects)]);
+        if (!theirs.Any(machine => machine.Answers))
         {
             return SplitReport.CutOff;
         }
 
         // Ceph itself handles one blocked machine among several.
-        var judged = results.Select(result => result.BlockedPorts).OfType<int>().ToList();
-        return judged.Count > 0 && judged.TrueForAll(IsOutage)
-            ? SplitReport.StorageBlocked
-            : SplitReport.ReachesOtherSide;
-
-        async Task<MachineResult> TestMachineAsync(SideMachine machine)
+        var storage = theirs.Where(machine => machine.ShowsCeph).ToList();
+        if (storage.Count > 0 && storage.TrueForAll(machine => IsOutage(machine.SilentCephPorts)))
         {
-            var address = IPAddress.Parse(machine.Address);
+            return SplitReport.StorageBlocked;
+        }
 
+        return await IsRefusedAsync(own, other, theirs) ? SplitReport.Refused : SplitReport.ReachesOtherSide;
+    }
+
+    // The other side asks the same of this one, so both report a refusal only if something between them sends it.
+    private async Task<bool> IsRefusedAsync(Side own, Side other, MachinePorts[] theirs)
+    {
+        if (!theirs.Any(machine => machine.Serves))
+        {
+            // A cluster also works with the supervisors' port blocked, so only a running kubelet proves anything.
+            return (await SurveyAsync(own, [])).Any(machine => machine.Kubelet == PortState.Open);
+        }
+
+        return RefusesCeph(theirs)
+            && RefusesCeph(await SurveyAsync(other, s_likelyPorts))
+            && (await SurveyAsync(own, s_likelyPorts)).Any(machine => machine.ServesCeph == true);
+
+        static bool RefusesCeph(MachinePorts[] machines) =>
+            machines.Any(machine => machine.ServesCeph == false)
+            && !machines.Any(machine => machine.ServesCeph == true);
+    }
+
+    private Task<MachinePorts[]> SurveyAsync(Side side, int[] cephPorts)
+    {
+        // Some firewalls drop a connection that repeats the ports of one that has just ended.
+        _round = (_round + 1) % SourcePorts;
+        var source = new IPEndPoint(address, CephConfig.FirstProbePort + _round);
+        var machines = side.Machines.OrderByDescending(m => m.IsServer).ThenByDescending(m => m.HasDisks);
+        return Task.WhenAll(machines.Take(ProbedMachines).Select(TestMachineAsync));
+
+        async Task<MachinePorts> TestMachineAsync(SideMachine machine)
+        {
             // A side must also be able to return where the probes' source ports are taken or filtered.
-            var supervisor = IsReachableAsync(new(own, 0), new(address, Ports.SupervisorMetrics), s_timeout, time);
-            var kubelet = IsReachableAsync(source, new(address, Ports.Kubelet), s_timeout, time);
-            var ports = machine.HasDisks ? cephPorts : [];
-            var passes = await Task.WhenAll(
-                ports.Select(port => IsReachableAsync(source, new(address, port), s_timeout, time))
-            );
-            var isJudged = await kubelet && machine.HasDisks;
-            return new(await supervisor || await kubelet, isJudged ? passes.Count(passed => !passed) : null);
+            var supervisor = TestPortAsync(new(address, 0), Ports.SupervisorMetrics);
+            var kubelet = TestPortAsync(source, Ports.Kubelet);
+            var ceph = await Task.WhenAll((machine.HasDisks ? cephPorts : []).Select(p => TestPortAsync(source, p)));
+            return new(await supervisor, await kubelet, ceph);
+
+            Task<PortState> TestPortAsync(IPEndPoint from, int port) =>
+                PortProbe.TestAsync(from, new(IPAddress.Parse(machine.Address), port), s_timeout, time);
         }
     }
 
-    /// <summary>Whether so many blocked ports of Ceph mean that volumes stall.</summary>
-    public static bool IsOutage(int blockedPorts) => blockedPorts >= PortsOfAnOutage;
-
-    /// <summary>Whether the machine's kernel answers on a port, if only with a reset.</summary>
-    public static async Task<bool> IsReachableAsync(
-        IPEndPoint source,
-        IPEndPoint peer,
-        TimeSpan timeout,
-        TimeProvider time
-    )
+    private sealed record MachinePorts(PortState Supervisor, PortState Kubelet, PortState[] Ceph)
     {
-        using var deadline = new CancellationTokenSource(timeout, time);
-        using var socket = new Socket(peer.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
-        try
-        {
-            // .NET sets SO_REUSEADDR, so probes can share a source port. A reset frees it at once.
-            socket.LingerState = new(enable: true, seconds: 0);
-            KeepIcmpErrors(socket);
-            socket.Bind(source);
-            await socket.ConnectAsync(peer, deadline.Token);
-            return true;
-        }
-        catch (Exception error) when (error is SocketException or OperationCanceledException)
-        {
-            // A firewall's rejection is a refusal too, but it leaves an ICMP error behind.
-            return error is SocketException { SocketErrorCode: SocketError.ConnectionRefused }
-                && !socket.Poll(0, SelectMode.SelectError);
-        }
-    }
+        public bool Answers => Supervisor != PortState.Silent || Kubelet != PortState.Silent;
 
-    // IP_RECVERR and IPV6_RECVERR of ip(7) and ipv6(7).
-    private static void KeepIcmpErrors(Socket socket)
-    {
-        var (level, option) = socket.AddressFamily == AddressFamily.InterNetwork ? (0, 11) : (41, 25);
-        socket.SetRawSocketOption(level, option, BitConverter.GetBytes(1));
-    }
+        public bool Serves => Supervisor == PortState.Open || Kubelet == PortState.Open;
 
-    /// <param name="Answers">On any port.</param>
-    /// <param name="BlockedPorts">Null without disks, or if the probes' source ports get no answer at all.</param>
-    private sealed record MachineResult(bool Answers, int? BlockedPorts);
+        /// <summary>False without disks, or if the probes' source ports do not reach the kubelet either.</summary>
+        public bool ShowsCeph => Ceph.Length > 0 && Kubelet != PortState.Silent;
+
+        /// <summary>Null without disks, or if the kubelet refuses the probes too, perhaps for their source ports.</summary>
+        public bool? ServesCeph => Ceph.Length > 0 && Kubelet == PortState.Open ? Ceph.Contains(PortState.Open) : null;
+
+        public int SilentCephPorts => Ceph.Count(state => state == PortState.Silent);
+    }
 }

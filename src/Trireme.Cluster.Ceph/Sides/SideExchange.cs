@@ -23,6 +23,9 @@ internal enum SplitReport : byte
 
     /// <summary>The other side answers, but not on Ceph's ports.</summary>
     StorageBlocked,
+
+    /// <summary>Ports that are open on this side are closed on the other: by a firewall, or because daemons stopped.</summary>
+    Refused,
 }
 
 /// <summary>A node's report to the witness, and its answer. It needs neither the API nor a quorum.</summary>

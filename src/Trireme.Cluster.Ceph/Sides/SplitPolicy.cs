@@ -7,7 +7,8 @@ namespace Trireme.Cluster.Sides;
 /// While both sides reach the witness, either could form a quorum with it, and etcd and Ceph might choose differently.
 /// The policy names one winner, and the other side is then cut off completely, which every component already handles.
 /// A verdict needs the servers of both sides to say that they reach nobody on the other, or those of one side to say
-/// that Ceph's ports are blocked. Only a side that has said so can win. A verdict ends when the link works,
+/// that Ceph's ports are blocked. A refusal counts only if it is mutual: each side then knows that the ports are
+/// open, so a firewall sent it. Only a side that has said so can win. A verdict ends when the link works,
 /// after a hold that doubles with each relapse, or at once if the winner fails. If the winner cannot serve and the
 /// other side may, they swap. Only availability depends on all this: the quorums of etcd and Ceph keep the data safe.
 /// </remarks>
@@ -59,7 +60,10 @@ internal sealed class SplitPolicy(TimeProvider time)
     /// <param name="mayBegin">False while automation is paused.</param>
     public void Step(SidePlan plan, bool hasQuorum, bool mayBegin)
     {
-        var reports = _reports.Values.Where(report => time.GetElapsedTime(report.At) <= s_reportLifetime).ToList();
+        var heard = _reports.Values.Where(report => time.GetElapsedTime(report.At) <= s_reportLifetime).ToList();
+        var reports = heard.ConvertAll(report =>
+            IsOneSidedRefusal(report, heard) ? report with { Link = SplitReport.ReachesOtherSide } : report
+        );
         if (Winner is null)
         {
             Watch(plan, reports, mayBegin);
@@ -73,6 +77,9 @@ internal sealed class SplitPolicy(TimeProvider time)
             Release("the sides have changed");
         }
     }
+
+    private static bool IsOneSidedRefusal(Report report, List<Report> heard) =>
+        report.Link == SplitReport.Refused && heard.Exists(other => other.Side != report.Side && !other.IsCutOff);
 
     private void Watch(SidePlan plan, List<Report> reports, bool mayBegin)
     {

@@ -7,8 +7,11 @@ using Trireme.Primitives;
 
 namespace Trireme.Cluster.Sides;
 
-/// <summary>Tells the witness when this node loses the other side, and carries out its verdict. At rest it sends nothing.</summary>
-/// <remarks>During a verdict, both sides drop each other's traffic, so that a link which flaps disturbs the winner once.</remarks>
+/// <summary>Tells the witness when this node loses the other side, and carries out its verdict.</summary>
+/// <remarks>
+/// It sends nothing while all connections work. During a verdict, both sides drop each other's traffic, so that a link
+/// which flaps disturbs the winner once.
+/// </remarks>
 internal sealed class SplitWatch(
     CephDirectory directory,
     string name,
@@ -19,6 +22,9 @@ internal sealed class SplitWatch(
 )
 {
     private const int MaxSuspectPorts = 8;
+
+    // They last longer than the pause after them, so that the reports of both sides overlap.
+    private const int MaxUnconfirmedRefusals = 24;
     private static readonly TimeSpan s_restInterval = TimeSpan.FromSeconds(3);
     private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(0.25);
     private static readonly TimeSpan s_answerLifetime = TimeSpan.FromSeconds(4);
@@ -27,7 +33,9 @@ internal sealed class SplitWatch(
     private readonly SideFile _standing = new(SideFile.DefaultPath, time);
     private readonly LinkProbe _probe = new(address, time);
     private readonly StalledConnections _stalled = new(time);
+    private readonly FailedConnects _failedConnects = new(time);
     private SplitVerdict _verdict;
+    private int _refusals;
     private long _answeredAt = time.GetTimestamp();
 
     public async Task RunAsync(CancellationToken cancellationToken)
@@ -35,7 +43,8 @@ internal sealed class SplitWatch(
         while (true)
         {
             var hasSides = File.Exists(directory.Sides);
-            var hasSymptoms = hasSides && (unreachablePeers().Any() || _stalled.Read().Count > 0);
+            var hasSymptoms =
+                hasSides && (unreachablePeers().Any() || _stalled.Read().Count > 0 || _failedConnects.AreRising());
             if (hasSymptoms || _verdict != SplitVerdict.None)
             {
                 await RoundAsync(cancellationToken);
@@ -71,17 +80,24 @@ internal sealed class SplitWatch(
         var hasLostServers = !servers.Except(unreachablePeers()).Any();
         var stalled = _stalled.Read().Where(peer => other.Addresses().Contains(peer.Address));
         List<int> suspects = [.. stalled.Select(peer => peer.Port).Distinct().Take(MaxSuspectPorts)];
-        if (_verdict == SplitVerdict.None && !hasLostServers && !LinkProbe.IsOutage(suspects.Count))
+        var isSuspect = _verdict != SplitVerdict.None || hasLostServers || LinkProbe.IsOutage(suspects.Count);
+        if (!isSuspect && !_failedConnects.AreRising())
         {
             Rest();
             return;
         }
 
-        // During a verdict Ceph closes its connections, but every machine with a disk uses the first ports.
-        var report = await _probe.TestAsync(
-            other,
-            [.. suspects.Union([CephConfig.FirstPort, CephConfig.FirstPort + 1])]
-        );
+        var report = await _probe.TestAsync(own, other, suspects);
+
+        // Connections fail for many reasons, and alone are no evidence that silence means a split.
+        if (!isSuspect && (report != SplitReport.Refused || ++_refusals > MaxUnconfirmedRefusals))
+        {
+            _refusals = 0;
+            _failedConnects.Dismiss();
+            Rest();
+            return;
+        }
+
         var witness = new IPEndPoint(IPAddress.Parse(plan.Witness), CephConfig.WitnessPort);
         var answer = await SideExchange.AskAsync(address, witness, plan.Key, report, time);
         _answeredAt = answer is null ? _answeredAt : time.GetTimestamp();

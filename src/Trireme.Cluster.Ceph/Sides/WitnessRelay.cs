@@ -59,12 +59,8 @@ internal sealed class WitnessRelay(
                     is not null;
             var isReady =
                 arbitrates
-                || await LinkProbe.IsReachableAsync(
-                    new(own, 0),
-                    new(address, Ports.SupervisorMetrics),
-                    s_probeTimeout,
-                    time
-                );
+                || await PortProbe.TestAsync(new(own, 0), new(address, Ports.SupervisorMetrics), s_probeTimeout, time)
+                    != PortState.Silent;
             records.Add(new(name, note.Report, isReady) { Arbitrates = arbitrates });
         }
 

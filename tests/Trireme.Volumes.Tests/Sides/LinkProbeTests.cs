@@ -10,11 +10,8 @@ namespace Trireme.Volumes.Tests.Sides;
 
 public sealed class LinkProbeTests : IDisposable
 {
-    private static int s_lastNetwork;
+    private static readonly int[] s_cephPorts = [6800, 6801];
 
-    // Each case has its own addresses. A process that another test is starting holds a closed listener until its exec.
-    private readonly int _network = Interlocked.Increment(ref s_lastNetwork);
-    private readonly int[] _cephPorts = [FreePort.Next(), FreePort.Next()];
     private readonly List<Socket> _sockets = [];
 
     public void Dispose() => _sockets.ForEach(socket => socket.Dispose());
@@ -48,31 +45,87 @@ public sealed class LinkProbeTests : IDisposable
     public async Task Storage_is_blocked_if_its_ports_are_silent_on_each_live_machine_with_disks(
         string machines,
         string expected
-    )
+    ) => Assert.Equal(expected, await ReportAsync("working", machines));
+
+    [Theory]
+    [InlineData("working", "closed", "Refused")]
+    [InlineData("working", "ceph-closed", "Refused")]
+    [InlineData("ceph-closed", "closed", "Refused")]
+    [InlineData("diskless-working working", "ceph-closed diskless-working", "Refused")]
+    [InlineData("working", "ceph-closed working", "ReachesOtherSide")]
+    [InlineData("working", "diskless-working", "ReachesOtherSide")]
+    [InlineData("ceph-closed", "ceph-closed", "ReachesOtherSide")]
+    [InlineData("working", "later-ports", "ReachesOtherSide")]
+    [InlineData("later-ports", "ceph-closed", "Refused")]
+    [InlineData("working", "source-ports-reset", "ReachesOtherSide")]
+    [InlineData("source-ports-reset", "closed", "ReachesOtherSide")]
+    [InlineData("closed", "closed", "ReachesOtherSide")]
+    public async Task A_refusal_counts_only_for_ports_that_are_open_on_the_own_side(
+        string own,
+        string other,
+        string expected
+    ) => Assert.Equal(expected, await ReportAsync(own, other));
+
+    [Fact]
+    public async Task A_refused_connection_is_noticed()
     {
-        var side = new Side("s", [.. machines.Split(' ').Select(Machine)]);
+        var connects = new FailedConnects(TimeProvider.System);
+        connects.Dismiss();
 
-        var report = await new LinkProbe(AddressOf(1), new SlowTimers()).TestAsync(side, _cephPorts);
+        var state = await PortProbe.TestAsync(
+            new(AddressOf(1), 0),
+            new(AddressOf(2), FreePort.Next()),
+            TimeSpan.FromMinutes(1),
+            TimeProvider.System
+        );
 
-        Assert.Equal(expected, $"{report}");
+        Assert.Equal(PortState.Closed, state);
+        await Eventually.HoldsAsync(connects.AreRising, "failed connections rise");
     }
 
-    private IPAddress AddressOf(int host) => IPAddress.Parse($"127.70.{_network}.{host}");
-
-    private SideMachine Machine(string kind, int index)
+    // Each case has its own network. A process that another test is starting holds a closed listener until its exec.
+    private async Task<string> ReportAsync(string own, string other)
     {
-        var address = AddressOf(index + 2);
+        using var network = new NetworkNamespace();
+        var probe = new LinkProbe(AddressOf(1), new SlowTimers());
+        var report = SplitReport.Check;
+        await network.RunWithinAsync(async () => report = await probe.TestAsync(SideOf(own, 1), SideOf(other, 11), []));
+        return $"{report}";
+
+        Side SideOf(string machines, int firstHost) =>
+            new("s", [.. machines.Split(' ').Select((kind, index) => Machine(kind, firstHost + index))]);
+    }
+
+    private static IPAddress AddressOf(int host) => IPAddress.Parse($"127.70.0.{host}");
+
+    private SideMachine Machine(string kind, int host)
+    {
+        var address = AddressOf(host);
+        int[] all = [Ports.SupervisorMetrics, Ports.Kubelet, .. s_cephPorts];
         int[] silent = kind switch
         {
-            "dead" => [Ports.SupervisorMetrics, Ports.Kubelet, .. _cephPorts],
-            "source-ports-filtered" => [Ports.Kubelet, .. _cephPorts],
-            "blocked" or "diskless-blocked" => _cephPorts,
-            "one-port-blocked" => _cephPorts[..1],
+            "dead" => all,
+            "source-ports-filtered" => [Ports.Kubelet, .. s_cephPorts],
+            "blocked" or "diskless-blocked" => s_cephPorts,
+            "one-port-blocked" => s_cephPorts[..1],
+            _ => [],
+        };
+        int[] closed = kind switch
+        {
+            "closed" => all,
+            "ceph-closed" or "diskless-working" or "later-ports" => s_cephPorts,
+            "source-ports-reset" => [Ports.Kubelet, .. s_cephPorts],
             _ => [],
         };
         foreach (var port in silent)
         {
             Silence(new(address, port));
+        }
+
+        int[] later = kind == "later-ports" ? [6808] : [];
+        foreach (var port in all.Except(silent).Except(closed).Concat(later))
+        {
+            Listen(new(address, port), backlog: 10);
         }
 
         return new(kind, $"{address}", IsServer: true)
@@ -81,14 +134,20 @@ public sealed class LinkProbeTests : IDisposable
         };
     }
 
+    private void Listen(IPEndPoint endpoint, int backlog)
+    {
+        var listener = new Socket(endpoint.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
+        _sockets.Add(listener);
+        listener.Bind(endpoint);
+        listener.Listen(backlog);
+    }
+
     // The kernel drops what comes for a listener whose queue is full.
     private void Silence(IPEndPoint endpoint)
     {
-        var listener = new Socket(endpoint.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
+        Listen(endpoint, backlog: 0);
         var client = new Socket(endpoint.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
-        _sockets.AddRange(listener, client);
-        listener.Bind(endpoint);
-        listener.Listen(0);
+        _sockets.Add(client);
         client.Connect(endpoint);
     }
 

@@ -66,6 +66,20 @@ public sealed class SplitPolicyTests
     }
 
     [Fact]
+    public void A_refusal_is_a_split_only_while_it_is_mutual()
+    {
+        Assert.Null(Run(60, refused: "a"));
+        Assert.Null(Run(60, linked: "b", refused: "a"));
+        Assert.Equal("a", Run(1, refused: "ab"));
+        Assert.Equal("a", Run(600, refused: "ab"));
+        Assert.Equal("a", Run(600, cutOff: "b", refused: "a"));
+        Assert.Equal("a", Run(600, refused: "a"));
+
+        // Stopped daemons on the loser must not keep it out.
+        Assert.Null(Run(31, linked: "b", refused: "a"));
+    }
+
+    [Fact]
     public void Single_lost_probes_do_not_prolong_the_hold()
     {
         Run(20, cutOff: "ab");
@@ -157,7 +171,8 @@ public sealed class SplitPolicyTests
         string linked = "",
         bool hasQuorum = true,
         bool mayBegin = true,
-        string blocked = ""
+        string blocked = "",
+        string refused = ""
     )
     {
         for (var step = 0; step < seconds * 4; step++)
@@ -166,6 +181,7 @@ public sealed class SplitPolicyTests
             Hear(cutOff, SplitReport.CutOff);
             Hear(linked, SplitReport.ReachesOtherSide);
             Hear(blocked, SplitReport.StorageBlocked);
+            Hear(refused, SplitReport.Refused);
             _policy.Step(_plan, hasQuorum, mayBegin);
         }
 
