@@ -3,6 +3,7 @@ using Microsoft.Extensions.Logging;
 using Trireme.Api;
 using Trireme.Cluster.Daemons;
 using Trireme.Cluster.Members;
+using Trireme.Component.Kernel;
 using Trireme.Primitives;
 
 namespace Trireme.Cluster.Links;
@@ -22,9 +23,13 @@ internal sealed class LinkWatch(
 {
     private const int MissesUntilReset = 4;
     private const int MissesUntilDead = 10;
+
+    // TCP then waits at least 6 s for its next attempt.
+    private const int RetransmissionsUntilReset = 5;
     private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(1);
 
     private readonly Dictionary<IPAddress, Detour> _detours = [];
+    private readonly HashSet<IPAddress> _wereSilent = [];
     private readonly RelayRoutes _routes = new(address.AddressFamily);
     private readonly RelayProbe _probe = new(address, time);
     private readonly MdsSessions _sessions = new(directory.MdsSocket, logger);
@@ -49,6 +54,7 @@ internal sealed class LinkWatch(
     {
         try
         {
+            _wereSilent.UnionWith(SilentPeers());
             var unreachable = await AdvanceDetoursAsync(cancellationToken);
             var monitors = _detours.Count == 0 ? [] : ReadMonitors();
             var relays = _detours.Count == 0 ? [] : ReadSides() ?? monitors;
@@ -57,6 +63,7 @@ internal sealed class LinkWatch(
             await LeaveDeadMonitorsAsync(monitors, cancellationToken);
             var dead = _detours.Where(pair => pair.Value.Misses >= MissesUntilDead).Select(pair => pair.Key);
             await _sessions.StopWaitingForAsync([.. dead], cancellationToken);
+            await ResetStalledAsync(cancellationToken);
             _lastError = null;
         }
         catch (Exception e) when (ExpectedFailure.Is(e))
@@ -95,6 +102,9 @@ internal sealed class LinkWatch(
         return unreachable;
     }
 
+    private List<IPAddress> SilentPeers() =>
+        [.. _detours.Where(pair => pair.Value.Misses > 0).Select(pair => pair.Key)];
+
     private List<IPAddress> ReadMonitors() =>
         [.. (NodeState.LoadCluster(directory)?.Monitors ?? []).Select(monitor => IPAddress.Parse(monitor.Address))];
 
@@ -127,8 +137,29 @@ internal sealed class LinkWatch(
     {
         foreach (var monitor in monitors.Where(m => _detours.GetValueOrDefault(m)?.Misses == MissesUntilReset))
         {
-            var target = new IPEndPoint(monitor, Ports.CephMonitor);
-            await CephPrograms.RunAsync("ss", ["-KHnt", "dst", $"{target}"], cancellationToken);
+            await ResetAsync(["dst", $"{new IPEndPoint(monitor, Ports.CephMonitor)}"], cancellationToken);
         }
     }
+
+    // TCP doubles its pauses, so a connection would stay silent for up to as long as the outage has lasted.
+    // Ceph reconnects at once after a reset, and resends its requests.
+    private async Task ResetStalledAsync(CancellationToken cancellationToken)
+    {
+        var returned = _wereSilent.Except(SilentPeers()).ToList();
+        foreach (var (own, peer) in returned.Count == 0 ? [] : TcpSockets.Unacknowledged(RetransmissionsUntilReset))
+        {
+            if (returned.Contains(peer.Address) && (IsCephPort(own.Port) || IsCephPort(peer.Port)))
+            {
+                await ResetAsync(["src", $"{own}", "dst", $"{peer}"], cancellationToken);
+            }
+        }
+
+        _wereSilent.ExceptWith(returned);
+    }
+
+    private static bool IsCephPort(int port) =>
+        port is Ports.CephMonitor or (>= CephConfig.FirstPort and < CephConfig.WitnessPort);
+
+    private static Task<string> ResetAsync(string[] filter, CancellationToken cancellationToken) =>
+        CephPrograms.RunAsync("ss", ["-KHnt", .. filter], cancellationToken);
 }

@@ -30,6 +30,7 @@ internal sealed class StalledConnections(TimeProvider time)
         {
             _peers = TcpSockets
                 .Unacknowledged(Retransmissions)
+                .ConvertAll(connection => connection.Peer)
                 .FindAll(peer => peer.Port is >= CephConfig.FirstPort and < CephConfig.WitnessPort);
         }
 

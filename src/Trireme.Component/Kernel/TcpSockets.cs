@@ -81,12 +81,12 @@ public static partial class TcpSockets
         ];
     }
 
-    /// <summary>The peers to which a segment was sent again this many times, without an acknowledgement.</summary>
-    public static List<IPEndPoint> Unacknowledged(int retransmissions) =>
+    /// <summary>The connections on which a segment was sent again this many times, without an acknowledgement.</summary>
+    public static List<(IPEndPoint Own, IPEndPoint Peer)> Unacknowledged(int retransmissions) =>
         [
             .. from message in Dump(Established | Connecting | Closing, ownPort: 0, peerPort: 0)
             where message[Timer] == RetransmissionTimer && message[Retransmissions] >= retransmissions
-            select EndPointAt(message, PeerAddress, PeerPort),
+            select (EndPointAt(message, OwnAddress, OwnPort), EndPointAt(message, PeerAddress, PeerPort)),
         ];
 
     /// <summary>Whether something listens at a port and has accepted every connection.</summary>

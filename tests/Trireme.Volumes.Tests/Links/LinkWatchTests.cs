@@ -5,6 +5,7 @@ using Trireme.Cluster;
 using Trireme.Cluster.Daemons;
 using Trireme.Cluster.Links;
 using Trireme.Cluster.Members;
+using Trireme.Component.Kernel;
 using Trireme.TestKit;
 using Trireme.TestKit.Network;
 
@@ -80,6 +81,69 @@ public sealed class LinkWatchTests
             );
             return nodes[node].RunWithinAsync(() => watch.RoundAsync(stop.Token));
         }
+    }
+
+    [Fact]
+    public async Task Only_stalled_connections_of_Ceph_are_reset_and_only_when_their_peer_returns()
+    {
+        using var stop = Eventually.Deadline();
+        using var root = new TempDirectory();
+        using NetworkNamespace node = new(),
+            other = new();
+        node.Connect("192.0.2.1/24", other, "192.0.2.2/24");
+        var (own, peer) = (IPAddress.Parse("192.0.2.1"), IPAddress.Parse("192.0.2.2"));
+        using var remoteOsd = Listen(other, new(peer, CephConfig.FirstPort));
+        using var localOsd = Listen(node, new(own, CephConfig.FirstPort));
+        using var database = Listen(other, new(peer, 5432));
+        using var request = Connect(node, remoteOsd);
+        using var idle = Connect(node, remoteOsd);
+        using var query = Connect(node, database);
+        using var remoteClient = Connect(other, localOsd);
+        using var reply = await localOsd.AcceptAsync(stop.Token);
+        other
+            .Inside("nft", "-f -", "table ip cut { chain c { type filter hook input priority 0; drop; }; }\n")
+            .Succeeded();
+        foreach (var socket in new[] { request, reply, query })
+        {
+            await socket.SendAsync(new byte[1], stop.Token);
+        }
+
+        await Eventually.HoldsAsync(() => node.Within(() => TcpSockets.Unacknowledged(5)).Count == 3, "TCP backs off");
+        List<IPAddress> unreachable = [peer];
+        var directory = new CephDirectory(new MachineDirectory(root.Path));
+        var watch = new LinkWatch(directory, own, () => unreachable, TimeProvider.System, NullLogger.Instance);
+
+        await RoundAsync();
+        await RoundAsync();
+        await RoundAsync();
+        Assert.Empty(Aborted());
+
+        // The link stays cut, so that no retransmission can end the stall first.
+        unreachable.Clear();
+        await RoundAsync();
+        Assert.Equal([request, reply], Aborted());
+
+        Task RoundAsync() => node.RunWithinAsync(() => watch.RoundAsync(stop.Token));
+
+        List<Socket> Aborted() =>
+            [.. new[] { request, reply, idle, query }.Where(s => s.Poll(0, SelectMode.SelectRead))];
+
+        static Socket Listen(NetworkNamespace network, IPEndPoint endpoint)
+        {
+            var listener = network.Within(NewSocket);
+            listener.Bind(endpoint);
+            listener.Listen();
+            return listener;
+        }
+
+        static Socket Connect(NetworkNamespace network, Socket listener)
+        {
+            var client = network.Within(NewSocket);
+            client.Connect(listener.LocalEndPoint!);
+            return client;
+        }
+
+        static Socket NewSocket() => new(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
     }
 
     [Fact]
