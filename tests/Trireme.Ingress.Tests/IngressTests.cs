@@ -153,7 +153,8 @@ public sealed class IngressTests : IAsyncLifetime
     public async Task A_replica_that_stops_says_so_first_ends_its_requests_and_comes_back_on_its_ports()
     {
         using var folder = new TempDirectory();
-        await File.WriteAllTextAsync(folder["ports"], "kube-system/trireme-ingress/http-80 64999\nrubbish\n", Rig.Token);
+        var port = OwnPort.Next();
+        await File.WriteAllTextAsync(folder["ports"], $"kube-system/trireme-ingress/http-80 {port}\nrubbish\n", Rig.Token);
         var (time, echo) = (new HeldDelay(), await ServeAsync());
         var replica = _rig.Start("one", o => o with { StateFolder = folder.Path, ShutdownDelay = HeldDelay.Duration, ShutdownGrace = Eventually.Limit }, time);
         var visitor = await _rig.VisitorAsync(Own, Front);
@@ -173,7 +174,7 @@ public sealed class IngressTests : IAsyncLifetime
 
         _rig.Start(change: o => o with { StateFolder = folder.Path });
         await Eventually.HoldsAsync(() => ConditionsOn("one") is { Ready: true }, "it is back");
-        Assert.Equal((64999, "a /"), (visitor.Port, await visitor.AskAsync("/")));
+        Assert.Equal((port, "a /"), (visitor.Port, await visitor.AskAsync("/")));
     }
 
     [Fact]
@@ -181,10 +182,11 @@ public sealed class IngressTests : IAsyncLifetime
     {
         // The replicas of all tests share one address and prefer the same ports. On one of those, the next test's replica would answer for the dead one.
         using TempDirectory first = new(), second = new();
-        await Task.WhenAll(new[] { first, second }.Select(folder => File.WriteAllTextAsync(folder["ports"], "kube-system/trireme-ingress/http-80 64998\n", Rig.Token)));
+        var port = OwnPort.Next();
+        await Task.WhenAll(new[] { first, second }.Select(folder => File.WriteAllTextAsync(folder["ports"], $"kube-system/trireme-ingress/http-80 {port}\n", Rig.Token)));
         var dying = _rig.Start(change: o => o with { StateFolder = first.Path });
         await ServeAsync();
-        Assert.Equal(64998, (await _rig.VisitorAsync(Own, Front)).Port);
+        Assert.Equal(port, (await _rig.VisitorAsync(Own, Front)).Port);
 
         // It wants the same port, and finds it taken.
         await using var other = _rig.Start("two", o => o with { StateFolder = second.Path });

@@ -33,7 +33,7 @@ public sealed class RestartTests : IAsyncLifetime
     public async Task It_serves_what_it_last_knew_and_then_what_has_changed_meanwhile()
     {
         // Ports that no other test's replica takes meanwhile.
-        await File.WriteAllTextAsync(_folder["ports"], "kube-system/trireme-ingress/https-443 64997\ndefault/trireme-gateway-g/http-80 64998\n", Rig.Token);
+        await File.WriteAllTextAsync(_folder["ports"], $"kube-system/trireme-ingress/https-443 {OwnPort.Next()}\ndefault/trireme-gateway-g/http-80 {OwnPort.Next()}\n", Rig.Token);
         await _rig.InstallGatewayApiAsync();
         await _rig.ApplyAsync("Gateway", "default", "g", "spec: {gatewayClassName: trireme, listeners: [{name: http, port: 80, protocol: HTTP}]}");
         await _rig.ApplyAsync("HTTPRoute", "default", "r", "spec: {parentRefs: [{name: g}], rules: [{backendRefs: [{name: a, port: 80}]}]}");
@@ -64,7 +64,8 @@ public sealed class RestartTests : IAsyncLifetime
     [Fact]
     public async Task Access_restrictions_hold_without_the_API()
     {
-        await File.WriteAllTextAsync(_folder["ports"], "kube-system/trireme-ingress/http-80 64996\n", Rig.Token);
+        var port = OwnPort.Next();
+        await File.WriteAllTextAsync(_folder["ports"], $"kube-system/trireme-ingress/http-80 {port}\n", Rig.Token);
 
         // The Ingress "i" stays, because a replica with nothing to serve forgets its ports.
         var replica = Start();
@@ -73,7 +74,7 @@ public sealed class RestartTests : IAsyncLifetime
         await site.SecretAsync("users", ("auth", "ann:{PLAIN}pw"));
         await site.ApplyAsync("i", "/", "auth-type=basic", "auth-secret=users", $"auth-url=http://login.{site.Namespace}.svc");
         await site.ApplyAsync("office", "/office", "allowlist-source-range=192.0.2.0/24");
-        Assert.Equal(64996, site.Plain.Port);
+        Assert.Equal(port, site.Plain.Port);
         await replica.DisposeAsync();
 
         _rig.Api.Unreachable = true;
