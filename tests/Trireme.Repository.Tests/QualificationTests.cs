@@ -156,16 +156,69 @@ public sealed class QualificationTests : IAsyncLifetime
         $"touch fail-speed; {Qualify} speed; rm fail-speed; git commit -qm record --allow-empty; eng/publish",
         "on a retry"
     )]
-    [InlineData(
-        $"echo 'echo == FAILED; kill -TERM $PPID; sleep 170' > hook-speed; {Qualify} speed; rm hook-speed",
-        "on a retry"
-    )]
     [InlineData("echo >> tests/system/catalog.sh", "with uncommitted changes")]
-    public async Task A_rebuild_an_interruption_or_an_edited_test_gives_no_unaided_pass(string commands, string aid)
+    [InlineData("touch tests/NewTests.cs", "with uncommitted changes")]
+    [InlineData("echo >> tests/shards.txt; echo 'git checkout tests' > hook-speed", "with uncommitted changes")]
+    public async Task A_rebuild_or_an_edited_test_gives_no_unaided_pass(string commands, string aid)
     {
         await RunAsync($"{commands}; {Qualify} speed", exitCode: 3);
 
         Assert.Contains($"| **passed {aid}** |", await ResultRowAsync("speed"), StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("== FAILED (1 s): a check")]
+    [InlineData("10:00:00  FAIL  a situation: an order is lost")]
+    [InlineData("  last pod 31.0  MISSED: the limit is 30")]
+    [InlineData("    Some.Test [FAIL]")]
+    [InlineData("api    3 passed   1 failed   0 skipped")]
+    public async Task Stopping_a_step_hides_no_failure_that_it_has_printed(string line)
+    {
+        _sandbox.Write("hook-speed", $"echo '{line}'; kill -TERM $PPID; sleep 170");
+
+        await RunAsync($"{Qualify} speed; rm hook-speed; {Qualify} speed", exitCode: 3);
+
+        Assert.Contains("| **passed on a retry** |", await ResultRowAsync("speed"), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_killed_run_must_be_cleaned_up_and_keeps_its_failure()
+    {
+        _sandbox.Write(
+            "hook-speed",
+            """mkdir -p "$TRIREME_LABS/$lab"; echo == FAILED; echo $$ > session; kill -KILL $PPID; sleep 170"""
+        );
+        await RunAsync($"{Qualify} speed; rm hook-speed; flock artifacts/.qualification.lock true");
+
+        var whileRunning = await RunAsync($"{Qualify} speed", exitCode: 2);
+        await RunAsync("kill -KILL -- -$(cat session); while grep -qs . /proc/$(cat session)/cmdline; do :; done");
+        var withLab = await RunAsync($"{Qualify} speed", exitCode: 2);
+        await RunAsync($"rm -r labs; {Qualify} speed", exitCode: 3);
+
+        Assert.Contains($"pkill -s {await RunAsync("cat session")}", whileRunning, StringComparison.Ordinal);
+        Assert.Contains("trireme down --name system-", withLab, StringComparison.Ordinal);
+        Assert.Matches("passed on a retry.*the runner was killed", await ResultRowAsync("speed"));
+    }
+
+    [Theory]
+    [InlineData($"{CommitChange}; eng/publish", "--binary artifacts/native/trireme", "a result of another build")]
+    [InlineData("sed -i s/0.5.%s/0.6.%s/ eng/publish; git commit -qm next eng", "speed", "the record is that of 0.5.1")]
+    public async Task A_new_build_is_not_qualified_by_older_results(string change, string arguments, string message)
+    {
+        await RunAsync($"{Qualify}; rm ran; {change}");
+
+        Assert.Contains(message, await RunAsync($"{Qualify} {arguments}", exitCode: 2), StringComparison.Ordinal);
+        await RunAsync("[ ! -e ran ]");
+    }
+
+    [Fact]
+    public async Task A_page_that_cannot_be_written_stays_whole()
+    {
+        await RunAsync($"{Qualify} speed; rm {Record}; seq 1000 >> README.md; cp README.md before");
+
+        await RunAsync("ulimit -f 2; tests/system/run --write-pages", exitCode: 2);
+
+        await RunAsync("cmp README.md before && [ ! -e README.new ]");
     }
 
     [Fact]

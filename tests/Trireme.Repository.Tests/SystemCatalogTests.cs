@@ -85,6 +85,18 @@ public sealed class SystemCatalogTests : IDisposable
         );
     }
 
+    [Fact]
+    public async Task A_qualification_of_applications_starts_without_earlier_results()
+    {
+        _sandbox.Write("artifacts/test-results/applications/results.jsonl", "earlier");
+        _sandbox.WriteScript(
+            "tests/system/applications-test",
+            """echo new >> "${RESULTS:-artifacts/test-results/applications/results.jsonl}"; cat "$RESULTS" """
+        );
+
+        Assert.Equal("new\nnew", await RunFunctionAsync("run_applications; run_applications", expectedExitCode: 0));
+    }
+
     [Theory]
     [InlineData("apply-test")]
     [InlineData("monitoring-test")]

@@ -91,7 +91,6 @@ run_projects() { ./test projects; }
 for shard in $(shards shard_names); do eval "run_shard-$shard() { test_shard $shard; }"; done
 
 run_ageing() { "$system/ageing" "$binary" "$lab"; }
-run_applications() { "$system/applications-test" "$binary" "$lab"; }
 run_apply() { "$system/apply-test" "$binary" "$lab"; }
 run_arm64() { "$system/arm64-test"; }
 run_backups() { "$system/backups-test" "$binary" "$lab"; }
@@ -169,6 +168,15 @@ run_bench-compare() {
   summarized bench/compare --binary "$binary" --etcd "$(bundled_etcd)" --peer "$(dirname "$(type -P kube-apiserver)")"
 }
 
+run_applications() {
+  # The test skips what its file of results already has, and those runs may have had help.
+  if [ "$mode" = qualify ]; then
+    export RESULTS=$PWD/artifacts/test-results/applications/qualification.jsonl
+    rm -f "$RESULTS"
+  fi
+  "$system/applications-test" "$binary" "$lab"
+}
+
 run_conformance() {
   local code=0 report=artifacts/test-results/conformance.xml
   rm -f $report
@@ -178,10 +186,10 @@ run_conformance() {
   ginkgo --procs=12 --timeout=80m --focus='\[Conformance\]' --output-dir="$PWD/${report%/*}" --junit-report=${report##*/} \
     "$(type -P e2e.test)" -- --kubeconfig="$kubeconfig" --provider=skeleton || code=$?
   dotnet run eng/conformance.cs -- $report > "$work/page"
-  [ "$mode" != qualify ] || cp "$work/page" docs/test-results/conformance.md
   summarized awk -F ' *[|] *' '$2 == "all" { passed = $3; all = $3 + $4 + $5 } END {
     print "| Kubernetes conformance tests (not a certification) | " passed " of " all " pass |"
-    exit passed == 0 || passed < all }' "$work/page"
+    exit passed == 0 || passed < all }' "$work/page" || code=$?
+  [ "$mode" != qualify ] || mv "$work/page" docs/test-results/conformance.md
   return $code
 }
 

@@ -4,7 +4,7 @@ import sys
 from pathlib import Path
 
 import pages
-from record import FAILED, NOT_RUN, PASSED, Attempt, QualificationError, Record
+from record import FAILED, FILE, NOT_RUN, PASSED, Attempt, QualificationError, Record, replace_file
 
 SUMMARY_LINES = 200
 
@@ -18,6 +18,19 @@ def last_build(record, _catalog):
     """Prints the build of the last attempt, if there is one."""
     for attempt in record.attempts[-1:]:
         print(attempt.version, attempt.commit, attempt.sha256)
+
+
+def check_build(record, _catalog, version, sha256, *steps):
+    """Refuses a build that would get credit for the results of another. It is about to run the steps."""
+    for attempt in record.attempts:
+        if release_of(attempt.version) != release_of(version):
+            raise QualificationError(f"the record is that of {attempt.version}: delete {FILE} to qualify {version}")
+    if not steps and all(attempt.sha256 != sha256 for attempt in record.attempts):
+        raise QualificationError(f"every step has a result of another build: name those to repeat with {version}")
+
+
+def release_of(version):
+    return version.split(".")[:2]
 
 
 def add(record, _catalog, summary_file, *pairs):
@@ -59,7 +72,7 @@ def verdict(record, _catalog, *steps):
 
 def write_pages(record, catalog):
     for page, text in pages.outdated(record, catalog).items():
-        page.write_text(text)
+        replace_file(page, text)
 
 
 def check_pages(record, catalog):
@@ -70,7 +83,8 @@ def check_pages(record, catalog):
 
 
 def main(command, *arguments):
-    commands = {each.__name__: each for each in (pending, last_build, add, helped, verdict, write_pages, check_pages)}
+    functions = (pending, last_build, check_build, add, helped, verdict, write_pages, check_pages)
+    commands = {function.__name__: function for function in functions}
     catalog = {line.split()[0]: line.split("|", 1)[1].strip() for line in sys.stdin}
     try:
         return commands[command](Record(), catalog, *arguments)

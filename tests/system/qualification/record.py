@@ -24,6 +24,19 @@ class QualificationError(Exception):
     """A problem that the user can correct. Its message says how."""
 
 
+def replace_file(path, text):
+    """A power cut or a full disk leaves the old text or the new one."""
+    temporary = path.with_suffix(".new")
+    try:
+        with temporary.open("w") as file:
+            file.write(text)
+            file.flush()
+            os.fsync(file.fileno())
+        temporary.replace(path)
+    finally:
+        temporary.unlink(missing_ok=True)
+
+
 @dataclasses.dataclass
 class Attempt:
     step: str
@@ -68,13 +81,7 @@ class Record:
                 ) from error
 
     def save(self):
-        """Replaces the file in one step, so that a power cut leaves the old record or the new one."""
-        temporary = FILE.with_suffix(".new")
-        with temporary.open("w") as file:
-            file.writelines(json.dumps(dataclasses.asdict(attempt)) + "\n" for attempt in self.attempts)
-            file.flush()
-            os.fsync(file.fileno())
-        temporary.replace(FILE)
+        replace_file(FILE, "".join(json.dumps(dataclasses.asdict(attempt)) + "\n" for attempt in self.attempts))
 
     def add(self, attempt):
         # Each resumed run would otherwise repeat the same missing needs.
