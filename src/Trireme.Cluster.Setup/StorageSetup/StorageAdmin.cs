@@ -460,6 +460,12 @@ public sealed class StorageAdmin(IApiClient client, TimeProvider time, Action<st
                 : "Ceph does not have all copies and three monitors yet";
         }
 
+        // A new monitor joins before the old one leaves. Until then, one side can have two of the four.
+        if (report.Monitors.Count > MonitorPlanner.Count)
+        {
+            return "a monitor is still being replaced";
+        }
+
         var storageClass = await client.FindAsync<StorageClass>(
             null,
             ReplicatedStorage.StorageClass,

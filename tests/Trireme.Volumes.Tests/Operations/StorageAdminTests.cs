@@ -189,6 +189,15 @@ public sealed class StorageAdminTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task Storage_is_not_ready_while_a_replaced_monitor_remains()
+    {
+        var report = Report(_time.GetUtcNow(), "abc");
+        _api.Seed(Status(report with { Monitors = [.. report.Monitors, new("witness", true)] }));
+
+        await RefusedAsync("a monitor is still being replaced", Admin.WaitUntilHealthyAsync(Token));
+    }
+
+    [Fact]
     public async Task Unblocking_fails_while_writes_stay_blocked()
     {
         await StorageRecords.UpdateAsync(_api, settings => settings, Token);
