@@ -182,6 +182,16 @@ public sealed class QualificationTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task The_record_names_the_check_that_failed()
+    {
+        _sandbox.Write("hook-projects", "echo '== ok: first'; echo \"== FAILED: $PWD/tool get pod/web\"");
+
+        await RunAsync($"touch fail-projects; {Qualify} projects", exitCode: 1);
+
+        Assert.Equal("== FAILED: PATH get pod/web", await RecordedAsync(".summary[]"));
+    }
+
+    [Fact]
     public async Task A_killed_run_must_be_cleaned_up_and_keeps_its_failure()
     {
         _sandbox.Write(

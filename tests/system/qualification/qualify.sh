@@ -138,6 +138,11 @@ describe_tested_checkout() {
   if [[ $before$now == *modified* ]]; then echo "${before%, modified}, modified"; else echo "$before"; fi
 }
 
+# The record outlives the logs. It is published, so absolute paths are left out.
+first_failures() {
+  grep -asE -m 5 "$failure_pattern" "$results/$1.log" | sed -E 's#(^|[^[:alnum:].])/[^ ]+#\1PATH#g' | cut -c1-200
+}
+
 # add_to_record NAME RESULT SECONDS DETAIL
 add_to_record() {
   local result=$2 subject=source
@@ -147,6 +152,7 @@ add_to_record() {
     # A test goes on after a failed check, so stopping it must not hide one.
     failed:interrupted*) grep -qsE "$failure_pattern" "$results/$1.log" || result=interrupted ;;
   esac
+  [ "$result" != failed ] || first_failures "$1" >> "$work/summary"
   if uses_binary "$1"; then subject=binary; fi
   qualification add "$work/summary" "step=$1" "result=$result" "detail=$4" "seconds=$3" \
     "date=$(date -u -d "$3 seconds ago" +%FT%RZ)" "version=$version" "commit=$commit" "sha256=$sha256" \
