@@ -91,15 +91,14 @@ internal sealed class LayoutAdmin(IApiClient client, TimeProvider time, Action<s
             : new WitnessSearch.Unavailable(obstacle ?? NoWitness);
     }
 
-    /// <summary>Requests another layout, and waits until the pools have it.</summary>
-    public async Task ChangeAsync(
+    /// <summary>Requests another layout, if the disks can take it.</summary>
+    public async Task RequestAsync(
         StorageLayout layout,
-        Func<Task<StorageReport>> readReport,
+        StorageReport report,
         IReadOnlyList<Node> nodes,
         CancellationToken cancellationToken
     )
     {
-        var report = await readReport();
         if (WhyNotChange(layout, report, [.. nodes.Select(StorageNode.Of)]) is { } reason)
         {
             throw new PhaseException($"Cannot change to {layout.Copies} copies: {reason}");
@@ -110,14 +109,29 @@ internal sealed class LayoutAdmin(IApiClient client, TimeProvider time, Action<s
             settings => settings with { Copies = layout.Copies, ChangesCopies = true },
             cancellationToken
         );
-        await new StorageWait(time, say, timeout).UntilAsync(
-            async () =>
-                await readReport() is { Error: null } current
-                && current.CopySets.All(set => set.Wanted == layout.Copies)
-                    ? null
-                    : $"the pools do not have {layout.Copies} copies yet",
-            cancellationToken
-        );
+    }
+
+    /// <summary>What still separates healthy storage from this layout, or null if it has that.</summary>
+    public static string? FindUnfinishedStep(
+        StorageLayout layout,
+        StorageReport report,
+        IReadOnlyList<StorageNode> witnesses
+    )
+    {
+        if (report.CopySets.Any(set => set.Wanted != layout.Copies))
+        {
+            return $"the pools do not have {layout.Copies} copies yet";
+        }
+
+        // A new monitor joins before the old one leaves. Until then, one side can have two of the four.
+        if (report.Monitors.Count > MonitorPlanner.Count)
+        {
+            return "a monitor is still being replaced";
+        }
+
+        // The opposite case, two sides whose witness has no monitor, is among the report's problems.
+        var witness = witnesses.FirstOrDefault(witness => report.Monitors.Any(monitor => monitor.Node == witness.Name));
+        return witness is null || layout.HasSides ? null : $"the witness {witness.Name} still has a monitor";
     }
 
     internal static string? WhyNotChange(StorageLayout layout, StorageReport report, IReadOnlyList<StorageNode> nodes)

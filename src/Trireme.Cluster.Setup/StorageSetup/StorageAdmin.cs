@@ -77,7 +77,7 @@ public sealed class StorageAdmin(IApiClient client, TimeProvider time, Action<st
         await Wait.UntilAsync(() => PendingDiskAsync(request, cancellationToken), cancellationToken);
     }
 
-    /// <summary>Waits for all copies, three monitors and the StorageClass.</summary>
+    /// <summary>Waits for all copies and the three monitors of the requested layout, and for the StorageClass.</summary>
     public Task WaitUntilHealthyAsync(CancellationToken cancellationToken) =>
         Wait.UntilAsync(() => PendingHealthAsync(cancellationToken), cancellationToken);
 
@@ -283,15 +283,17 @@ public sealed class StorageAdmin(IApiClient client, TimeProvider time, Action<st
             await AddFilesAsync(nodes, bytes, layout, settings, cancellationToken);
         }
 
-        var changesLayout = wish.Copies is not null && layout != await LayoutAsync(cancellationToken);
-        if (changesLayout)
+        if (wish.Copies is not null && layout != await LayoutAsync(cancellationToken))
         {
             var machines = await MachinesAsync(cancellationToken);
-            await Layouts.ChangeAsync(layout, () => ReportAsync(cancellationToken), machines, cancellationToken);
+            await Layouts.RequestAsync(layout, await ReportAsync(cancellationToken), machines, cancellationToken);
         }
 
-        var hasData = changesLayout && (await ReportAsync(cancellationToken)).CopySets.Count > 0;
-        if (fileBytes is not null || hasData)
+        // A layout that was already requested may be unfinished, if an earlier command timed out or was interrupted.
+        // Without a running disk there is nothing to wait for, and 'cluster apply' adds its disks afterwards.
+        var report = await ReportAsync(cancellationToken);
+        var hasData = report.CopySets.Count > 0 && report.Disks.Any(disk => disk.Up);
+        if (fileBytes is not null || (wish.Copies is not null && hasData))
         {
             await WaitUntilHealthyAsync(cancellationToken);
         }
@@ -460,10 +462,11 @@ public sealed class StorageAdmin(IApiClient client, TimeProvider time, Action<st
                 : "Ceph does not have all copies and three monitors yet";
         }
 
-        // A new monitor joins before the old one leaves. Until then, one side can have two of the four.
-        if (report.Monitors.Count > MonitorPlanner.Count)
+        var machines = await MachinesAsync(cancellationToken);
+        var witnesses = await WitnessRecords.ReadAsync(client, machines.ConvertAll(StorageNode.Of), cancellationToken);
+        if (LayoutAdmin.FindUnfinishedStep(await LayoutAsync(cancellationToken), report, witnesses) is { } step)
         {
-            return "a monitor is still being replaced";
+            return step;
         }
 
         var storageClass = await client.FindAsync<StorageClass>(

@@ -197,6 +197,37 @@ public sealed class StorageAdminTests : IAsyncDisposable
         await RefusedAsync("a monitor is still being replaced", Admin.WaitUntilHealthyAsync(Token));
     }
 
+    [Theory]
+    [InlineData("pools", "the pools do not have 3 copies yet")]
+    [InlineData("data", "does not have all copies")]
+    [InlineData("monitor", "the witness w still has a monitor")]
+    [InlineData("nothing", "the StorageClass does not exist yet")]
+    public async Task Repeating_a_change_of_layout_waits_for_what_is_unfinished(string unfinished, string cause)
+    {
+        SeedNodes();
+        await SeedWitnessAsync();
+        await StorageRecords.UpdateAsync(_api, settings => settings with { Copies = 3, ChangesCopies = true }, Token);
+        var report = Report(_time.GetUtcNow(), unfinished == "data" ? "ab" : "abc");
+        report.Disks = [new(0, "a", true, true, 1 << 30, 0)];
+        report.CopySets = unfinished == "pools" ? [new(["a", "b"], 2, 1, true)] : report.CopySets;
+        report.Monitors = [new("a", true), new("b", true), new(unfinished == "monitor" ? "w" : "c", true)];
+        _api.Seed(Status(report));
+
+        await RefusedAsync(cause, Admin.EnableAsync(null, force: false, new(3), Token));
+    }
+
+    [Fact]
+    public async Task Enabling_does_not_wait_for_pools_whose_disks_are_all_lost()
+    {
+        SeedNodes();
+        await StorageRecords.UpdateAsync(_api, settings => settings, Token);
+        _api.Seed(Status(Report(_time.GetUtcNow(), "") with { Disks = [new(0, "a", false, true, 1 << 30, 0)] }));
+
+        await Admin.EnableAsync(null, force: false, new(3), Token);
+
+        Assert.Equal(StorageState.Degraded, (await Admin.ReportAsync(Token)).State);
+    }
+
     [Fact]
     public async Task Unblocking_fails_while_writes_stay_blocked()
     {
