@@ -88,17 +88,21 @@ root.SetAction(
                 from fault in parsed.GetRequiredValue(faults)
                 from target in parsed.GetRequiredValue(targets)
                 select new Scenario(fault, target);
-            var results = await MeasureAsync(parsed.GetRequiredValue(binary), scenarios, cancellationToken);
-            var misses = FailoverLimits.Misses(results).ToList();
+            var results = await MeasureAsync(
+                parsed.GetRequiredValue(binary),
+                scenarios,
+                hasLimits: true,
+                cancellationToken
+            );
             Console.WriteLine(ResultTable.Headline(results));
-            misses.ForEach(Console.WriteLine);
             if (parsed.GetValue(baseline) is { } other)
             {
-                var peer = await MeasureAsync(other, [new(Fault.PowerCut, Target.Worker)], cancellationToken);
+                Scenario[] powerCut = [new(Fault.PowerCut, Target.Worker)];
+                var peer = await MeasureAsync(other, powerCut, hasLimits: false, cancellationToken);
                 Console.WriteLine(ResultTable.Ratios(results, peer[0]));
             }
 
-            return misses.Count == 0;
+            return !FailoverLimits.Misses(results).Any();
         })
 );
 
@@ -108,6 +112,7 @@ return await root.Parse(args).InvokeAsync(new() { ProcessTerminationTimeout = Ti
 static async Task<List<Result>> MeasureAsync(
     FileInfo binary,
     IEnumerable<Scenario> scenarios,
+    bool hasLimits,
     CancellationToken cancellationToken
 )
 {
@@ -119,6 +124,12 @@ static async Task<List<Result>> MeasureAsync(
         {
             results.Add(await new FailoverRun(lab, scenario, results.Count).RunAsync(cancellationToken));
             Console.Error.WriteLine(ResultTable.Row([results[^1]]));
+
+            // At once, so that a series which is stopped still shows them.
+            foreach (var miss in FailoverLimits.Misses(hasLimits ? [results[^1]] : []))
+            {
+                Console.WriteLine(miss);
+            }
         }
     }
     finally

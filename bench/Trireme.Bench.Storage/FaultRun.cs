@@ -30,6 +30,11 @@ internal sealed class FaultRun(StorageLab storage)
             foreach (var scenario in scenarios)
             {
                 results.Add(await InjectAsync(scenario, cancellationToken));
+                if (IsSlow(results[^1]))
+                {
+                    Console.WriteLine($"MISSED: {results[^1].Fault} took {results[^1].Outage.TotalSeconds:0.0} s");
+                }
+
                 await VerifyAsync(cancellationToken);
                 Report($"seed {scenario.Seed} passed: {Row([results[^1]])}");
             }
@@ -52,10 +57,10 @@ internal sealed class FaultRun(StorageLab storage)
             $"All {_writers.Sum(each => each.Writer.Commits.Count)} acknowledged transactions are stored"
         );
         await Task.WhenAll(_databases.Select(database => database.DeleteAsync(wait: false, cancellationToken)));
-        var misses = results.FindAll(result => result.Fault != Fault.AllOff && result.Outage > s_promisedFailover);
-        misses.ForEach(miss => Console.WriteLine($"MISSED: {miss.Fault} took {miss.Outage.TotalSeconds:0.0} s"));
-        return misses.Count == 0;
+        return !results.Exists(IsSlow);
     }
+
+    private static bool IsSlow(Result result) => result.Fault != Fault.AllOff && result.Outage > s_promisedFailover;
 
     private async Task<Result> InjectAsync(Scenario scenario, CancellationToken cancellationToken)
     {

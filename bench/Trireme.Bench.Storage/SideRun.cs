@@ -18,7 +18,6 @@ internal sealed partial class SideRun(StorageLab storage, SideNetwork network)
     private readonly BenchLab _lab = storage.Lab;
     private readonly Stopwatch _clock = Stopwatch.StartNew();
     private readonly List<SideClients> _history = [];
-    private readonly List<string> _misses = [];
     private readonly Database[] _databases =
     [
         new(storage.Lab, "on-rbd", ReplicatedStorage.StorageClass, 30541) { AvoidsOthers = false },
@@ -26,6 +25,7 @@ internal sealed partial class SideRun(StorageLab storage, SideNetwork network)
     ];
 
     private List<SideClients> _clients = [];
+    private bool _hasMissed;
 
     /// <returns>Whether every time was within its limit.</returns>
     /// <exception cref="LabException">Data was lost, stale or written twice. The databases are kept.</exception>
@@ -73,9 +73,8 @@ internal sealed partial class SideRun(StorageLab storage, SideNetwork network)
         await Task.WhenAll(_databases.Select(database => database.RestartAsync(cancellationToken)));
         await VerifyAsync(cancellationToken);
         Console.WriteLine($"All {_history.Sum(clients => clients.Commits.Count)} acknowledged transactions are stored");
-        _misses.ForEach(miss => Console.WriteLine($"MISSED: {miss}"));
         await Task.WhenAll(_databases.Select(database => database.DeleteAsync(wait: false, cancellationToken)));
-        return _misses.Count == 0;
+        return !_hasMissed;
     }
 
     private async Task RunSeedAsync(int seed, SideFault fault, CancellationToken cancellationToken)
@@ -302,7 +301,8 @@ internal sealed partial class SideRun(StorageLab storage, SideNetwork network)
     {
         if (!holds)
         {
-            _misses.Add(miss);
+            Console.WriteLine($"MISSED: {miss}");
+            _hasMissed = true;
         }
     }
 
