@@ -13,6 +13,7 @@ public sealed class QualificationTests : IAsyncLifetime
         catalog() {
           printf '%s\n' 'projects 2 | Compiles' 'shard-main 2 binary | Runs' 'speed 2 binary | Measures'
           [ ! -e needy ] || echo 'suite 2 binary $SUITE_IMAGES | Needs images'
+          [ ! -e mixed ] || echo 'mixed 2 binary sources | Compiles and runs'
         }
         step() {
           echo "$1 $("$binary" --version | cut -d+ -f1)${TEST_SIZE:-}" >> ran
@@ -24,6 +25,7 @@ public sealed class QualificationTests : IAsyncLifetime
         run_shard-main() { step shard-main; }
         run_speed() { echo "| A failover | 12 s |" > "$work/summary"; step speed; }
         run_suite() { step suite; }
+        run_mixed() { step mixed; }
         """;
 
     private readonly SystemTestSandbox _sandbox = new();
@@ -181,6 +183,18 @@ public sealed class QualificationTests : IAsyncLifetime
         Assert.Contains("| **passed on a retry** |", await ResultRowAsync("speed"), StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData(0, 0, "passed")]
+    [InlineData(10, 1, "failed tests were skipped")]
+    public async Task A_step_passes_only_if_it_skipped_no_test(int skipped, int exitCode, string result)
+    {
+        _sandbox.Write("hook-projects", $"echo 5 passed, 0 failed, {skipped} skipped");
+
+        await RunAsync($"{Qualify} projects", exitCode);
+
+        Assert.Equal(result, (await RecordedAsync(".result, .detail")).Trim());
+    }
+
     [Fact]
     public async Task The_record_names_the_check_that_failed()
     {
@@ -246,10 +260,12 @@ public sealed class QualificationTests : IAsyncLifetime
     [Fact]
     public async Task A_given_binary_gets_no_result_from_other_sources()
     {
-        await RunAsync($"eng/publish; {CommitChange}; {Qualify} --binary artifacts/native/trireme", exitCode: 3);
+        await RunAsync($"touch mixed; eng/publish; {CommitChange}");
+
+        await RunAsync($"{Qualify} --binary artifacts/native/trireme", exitCode: 3);
 
         Assert.Equal(
-            "projects not run 0.5.1\nshard-main passed 0.5.1\nspeed passed 0.5.1",
+            "projects not run 0.5.1\nshard-main passed 0.5.1\nspeed passed 0.5.1\nmixed not run 0.5.1",
             await RecordedAsync(".step, .result, .version")
         );
     }

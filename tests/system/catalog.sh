@@ -2,6 +2,7 @@
 # That runs in the checkout under 'set -eu', with $binary, the unused lab name $lab (also exported as LAB) and the
 # empty directory $work. The runner removes the lab and the directory. $mode is 'qualify' in a qualification.
 # Only a test that needs 'binary' or 'lab' counts as a test of the binary. The others compile what they test.
+# One that does both also needs 'sources'.
 # shellcheck shell=bash disable=SC2154
 
 shards() { (cd "${BASH_SOURCE[0]%/*}/../.." && source eng/shards.sh && "$@"); }
@@ -26,11 +27,11 @@ bench-compare      90 binary root dotnet kube-apiserver kube-controller-manager 
 bench-idle         90 lab dotnet git curl perf ceph-osd | Measures idle labs beside those of 0.3.0
 bench-ingress      30 binary root dotnet kubectl curl openssl nginx traefik wrk | The ingress has 0.9 of YARP's rate, and beats Traefik
 bench-over-etcd    60 binary kubectl | 5,000 simulated nodes on etcd meet the latency objectives
-bench-scheduler    60 binary dotnet | Measures the scheduler at 5,000 nodes
+bench-scheduler    60 binary sources dotnet | Measures the scheduler at 5,000 nodes
 bench-size         45 lab | The cost of a worker does not grow with the cluster
 bench-storage      45 lab dotnet ceph-osd fio | Measures replicated volumes beside local ones
 cluster-file       60 lab busybox curl minio ceph-osd mmdebstrap ssh openssl rpmbuild | A cluster with storage is rebuilt from its export, and two sides from a backup
-conformance       100 lab dotnet ginkgo e2e.test $CONFORMANCE_IMAGES | Kubernetes' conformance suite passes
+conformance       100 lab dotnet curl docker-registry skopeo ginkgo e2e.test $CONFORMANCE_IMAGES | Kubernetes' conformance suite passes
 disaster           60 lab curl helm python3 minio ceph-osd mmdebstrap ssh openssl rpmbuild | Databases survive a deletion, a bad change and a lost site
 disk-budget        20 lab curl docker-registry | A node that is full of old images still copies images, and provides and expands volumes
 dns-compare        10 binary coredns dig kubectl | Cluster DNS and CoreDNS give the same answers
@@ -57,7 +58,7 @@ overload           20 lab h2load | A flood of writes gets 429s, and no leader or
 rented             45 lab curl python3 ceph-osd mmdebstrap ssh openssl rpmbuild | A cluster works without layer 2, behind a floating IP
 replacements       30 lab busybox | Standard paths, DNS settings, and switching built-in networking off and on
 replace-coredns    20 lab busybox coredns | CoreDNS replaces the built-in DNS
-replace-crun       20 lab busybox crun | crun serves a RuntimeClass, and a bad containerd drop-in is refused
+replace-crun       20 lab busybox crun-1.14.3 | crun serves a RuntimeClass, and a bad containerd drop-in is refused
 replace-kube-proxy 20 lab busybox kube-proxy | kube-proxy replaces the Service proxy
 replace-traefik    20 lab busybox traefik | Traefik replaces the built-in ingress
 rollouts           30 lab amd64 curl python3 docker-registry | Rollouts and drains fail no request, and bad releases roll back
@@ -177,12 +178,24 @@ run_applications() {
   "$system/applications-test" "$binary" "$lab"
 }
 
+# mirror_images ARCHIVE: some tests pull an image although the node has it. The runner ends the registry.
+mirror_images() {
+  local image
+  serve_registry '*'
+  for image in $(tar xOf "$1" manifest.json | jq -r '.[].RepoTags[]'); do
+    skopeo copy -q --insecure-policy --dest-tls-verify=false "docker-archive:$1:$image" "docker:${mirror#http:}/${image#*/}"
+  done
+}
+
 run_conformance() {
   local code=0 report=artifacts/test-results/conformance.xml
   rm -f $report
+  # The suite of another release has other tests.
+  prints "^$("$binary" version | grep -oP -m1 'Kubernetes \Kv\d+\.\d+\.')" e2e.test --version
   trireme up --no-egress
   use_lab
   lab load "$CONFORMANCE_IMAGES"
+  (cd "$work" && mirror_images "$CONFORMANCE_IMAGES")
   ginkgo --procs=12 --timeout=80m --focus='\[Conformance\]' --output-dir="$PWD/${report%/*}" --junit-report=${report##*/} \
     "$(type -P e2e.test)" -- --kubeconfig="$kubeconfig" --provider=skeleton || code=$?
   dotnet run eng/conformance.cs -- $report > "$work/page"

@@ -19,11 +19,13 @@ missing() {
   local need
   for need; do
     case $need in
-      binary) ;; # The runner supplies it.
+      binary | sources) ;; # The runner supplies them.
       lab) missing root ip nft iptables conntrack keepalived kubectl jq ;;
       root) [ $EUID = 0 ] ;;
       amd64) [ "$HOSTTYPE" = x86_64 ] ;;
       debian-12) grep -qs '^12\.' /etc/debian_version ;;
+      # Earlier ones refuse the version of containerd 2's runtime specification.
+      crun-1.14.3) crun --version 2> /dev/null | sed -n '1s/.* /1.14.3\n/p' | sort -V | head -1 | grep -qxF 1.14.3 ;;
       *) type -P "$need" > /dev/null ;;
     esac || echo "$need"
   done
@@ -245,6 +247,18 @@ call_s3() {
 
 # The EXTRA_PACKAGES of bare hosts that run Ceph and mount its volumes.
 storage_host_packages=ceph-common,ceph-mon,ceph-mgr,ceph-mds,ceph-osd,ceph-fuse,qemu-system-common,qemu-utils,qemu-block-extra,xfsprogs,nftables,iproute2,procps,conntrack,keepalived
+
+# serve_registry REGISTRY: starts a mirror of it with the data in ./registry, and makes the lab use that.
+# Sets $registry to the process, and $mirror to its URL.
+serve_registry() {
+  mirror=http://$(lab_host_address):15000 || return
+  echo "{version: 0.1, storage: {filesystem: {rootdirectory: '$PWD/registry'}}, http: {addr: '${mirror#*//}'}}" > registry.yaml
+  docker-registry serve registry.yaml &> registry.log &
+  registry=$!
+  echo "mirrors: {'$1': {endpoint: ['$mirror']}}" > registries.yaml
+  await curl -fsS --noproxy '*' "$mirror/v2/"
+  config set --from-file "registries=$PWD/registries.yaml"
+}
 
 # push_image REGISTRY-URL NAME DIRECTORY: uploads the directory as NAME:1, through files in the current one.
 push_image() {

@@ -13,6 +13,7 @@ qualification() { env -C "$checkout" python3 -B -X utf8 "$system/qualification" 
 refuse() { echo "run: $*" >&2; exit 2; }
 checksum() { sha256sum < "$1" | cut -c1-64; }
 copy_of() { echo "$checkout/artifacts/qualification-${1:0:12}/trireme"; }
+has_skipped_tests() { grep -qaE '^[0-9]+ passed, [0-9]+ failed, [1-9][0-9]* skipped$' "$1"; }
 is_intact() { [[ -f $(copy_of "$1") && $(checksum "$(copy_of "$1")") == "$1" ]]; }
 
 lock_record() {
