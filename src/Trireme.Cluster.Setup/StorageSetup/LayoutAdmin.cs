@@ -94,11 +94,13 @@ internal sealed class LayoutAdmin(IApiClient client, TimeProvider time, Action<s
     /// <summary>Requests another layout, if the disks can take it.</summary>
     public async Task RequestAsync(
         StorageLayout layout,
-        StorageReport report,
+        Func<Task<StorageReport>> readReport,
         IReadOnlyList<Node> nodes,
         CancellationToken cancellationToken
     )
     {
+        var wait = new ReadinessWait(time, say, timeout);
+        var report = await wait.ReadAsync(_ => readReport(), FindUnknownSize, cancellationToken);
         if (WhyNotChange(layout, report, [.. nodes.Select(StorageNode.Of)]) is { } reason)
         {
             throw new PhaseException($"Cannot change to {layout.Copies} copies: {reason}");
@@ -146,6 +148,11 @@ internal sealed class LayoutAdmin(IApiClient client, TimeProvider time, Action<s
             return $"storage is {report.Summary}";
         }
 
+        if (FindUnknownSize(report) is { } unknown)
+        {
+            return unknown;
+        }
+
         var disks = report.Disks.ToLookup(disk => disk.Node, disk => disk.Bytes);
         List<DiskHost> hosts =
         [
@@ -160,4 +167,11 @@ internal sealed class LayoutAdmin(IApiClient client, TimeProvider time, Action<s
             ? null
             : "the disks have too little room for them";
     }
+
+    // A disk has no size until its first report to Ceph's manager, and would seem to have no room.
+    // One that is marked out never has a size, and takes no data.
+    private static string? FindUnknownSize(StorageReport report) =>
+        report.Disks.FirstOrDefault(disk => disk is { Up: true, In: true, Bytes: 0 }) is { } silent
+            ? $"osd.{silent.Osd} has not reported its size yet"
+            : null;
 }

@@ -286,7 +286,7 @@ public sealed class StorageAdmin(IApiClient client, TimeProvider time, Action<st
         if (wish.Copies is not null && layout != await LayoutAsync(cancellationToken))
         {
             var machines = await MachinesAsync(cancellationToken);
-            await Layouts.RequestAsync(layout, await ReportAsync(cancellationToken), machines, cancellationToken);
+            await Layouts.RequestAsync(layout, () => ReportAsync(cancellationToken), machines, cancellationToken);
         }
 
         // A layout that was already requested may be unfinished, if an earlier command timed out or was interrupted.

@@ -217,6 +217,35 @@ public sealed class StorageAdminTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task A_change_of_layout_waits_for_the_size_of_a_new_disk()
+    {
+        StorageReport WithNewDiskOf(long bytes) =>
+            Report(_time.GetUtcNow(), "ab") with
+            {
+                Usage = new(100, 0, 10, 90),
+                Disks =
+                [
+                    new(0, "a", true, true, 1000, 100),
+                    new(1, "b", true, true, 1000, 100),
+                    new(2, "b", true, In: false, 0, 0),
+                    new(3, "c", true, true, bytes, 0),
+                ],
+            };
+        Task RequestAsync(TimeSpan timeout, Queue<long> sizes) =>
+            new LayoutAdmin(_api, TimeProvider.System, _said.Add, timeout).RequestAsync(
+                new(3),
+                () => Task.FromResult(WithNewDiskOf(sizes.Dequeue())),
+                [],
+                Token
+            );
+
+        await RefusedAsync("osd.3 has not reported its size yet", RequestAsync(TimeSpan.Zero, new([0])));
+        await RequestAsync(TimeSpan.FromMinutes(1), new([0, 1000]));
+
+        Assert.True(await StorageRecords.ReadAsync(_api, Token) is { Copies: 3, ChangesCopies: true });
+    }
+
+    [Fact]
     public async Task Enabling_does_not_wait_for_pools_whose_disks_are_all_lost()
     {
         SeedNodes();
