@@ -184,8 +184,10 @@ public sealed class IngressTests : IAsyncLifetime
         using TempDirectory first = new(), second = new();
         var port = OwnPort.Next();
         await Task.WhenAll(new[] { first, second }.Select(folder => File.WriteAllTextAsync(folder["ports"], $"kube-system/trireme-ingress/http-80 {port}\n", Rig.Token)));
-        var dying = _rig.Start(change: o => o with { StateFolder = first.Path });
+
+        // The Ingress comes first, because a replica with nothing to serve forgets its ports.
         await ServeAsync();
+        var dying = _rig.Start(change: o => o with { StateFolder = first.Path });
         Assert.Equal(port, (await _rig.VisitorAsync(Own, Front)).Port);
 
         // It wants the same port, and finds it taken.
