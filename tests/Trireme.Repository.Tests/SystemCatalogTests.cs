@@ -3,6 +3,8 @@ namespace Trireme.Repository.Tests;
 /// <summary>The real system tests, as far as they can be checked without running them.</summary>
 public sealed class SystemCatalogTests : IDisposable
 {
+    private const string RunConformance = "mirror_images() { true; }; CONFORMANCE_IMAGES=images.tar run_conformance";
+
     private readonly SystemTestSandbox _sandbox = new();
 
     public static TheoryData<string> Scripts() =>
@@ -72,17 +74,29 @@ public sealed class SystemCatalogTests : IDisposable
     [InlineData("0 | 0 | 0", "0 of 0", 1)]
     public async Task Conformance_passes_only_if_all_its_tests_did(string counts, string figure, int exitCode)
     {
-        _sandbox.WriteScript("given", "true");
+        _sandbox.WriteScript("given", "[ $1 != version ] || echo Kubernetes v1.36.3");
+        _sandbox.WriteScript("artifacts/tools/e2e.test", "echo v1.36.2");
         _sandbox.WriteScript("artifacts/tools/ginkgo", "true");
         _sandbox.WriteScript("artifacts/tools/dotnet", $"echo '| all | {counts} |'");
         _sandbox.Write("docs/test-results/conformance.md", "Earlier");
 
-        await RunFunctionAsync("CONFORMANCE_IMAGES=images.tar run_conformance", exitCode);
+        await RunFunctionAsync(RunConformance, exitCode);
 
         Assert.Equal(
             $"| {ReadmeRow("conformance")} | {figure} pass |\n| all | {counts} |",
             await _sandbox.OutputOfAsync("cat summary docs/test-results/conformance.md")
         );
+    }
+
+    [Fact]
+    public async Task Conformance_refuses_the_suite_of_another_release()
+    {
+        _sandbox.WriteScript("given", "[ $1 != version ] || echo Kubernetes v1.36.3");
+        _sandbox.WriteScript("artifacts/tools/e2e.test", "echo v1.35.0");
+
+        var output = await RunFunctionAsync(RunConformance, expectedExitCode: 1);
+
+        Assert.Contains("with '^v1.36.' in its output", output, StringComparison.Ordinal);
     }
 
     [Fact]
