@@ -198,11 +198,21 @@ public sealed class QualificationTests : IAsyncLifetime
     [Fact]
     public async Task The_record_names_the_check_that_failed()
     {
-        _sandbox.Write("hook-projects", "echo '== ok: first'; echo \"== FAILED: $PWD/tool get pod/web\"");
+        _sandbox.Write("hook-projects", "echo '== ok: first'; echo \"== FAILED: /opt/tool get pod/web\"");
 
         await RunAsync($"touch fail-projects; {Qualify} projects", exitCode: 1);
 
         Assert.Equal("== FAILED: PATH get pod/web", await RecordedAsync(".summary[]"));
+    }
+
+    [Fact]
+    public async Task The_record_of_a_benchmark_has_no_absolute_path()
+    {
+        _sandbox.Write("hook-speed", "echo \"20/s, 1 / 2, $PWD/bench/run, --data=/opt/data\" > \"$work/summary\"");
+
+        await RunAsync($"{Qualify} speed");
+
+        Assert.Equal("20/s, 1 / 2, bench/run, --data=PATH", await RecordedAsync(".summary[]"));
     }
 
     [Fact]

@@ -44,9 +44,10 @@ def add(record, _catalog, summary_file, *pairs):
 
 
 def read_summary(file):
-    """Its last lines, without colours and without the path of the checkout."""
+    """Its last lines, without colours. The record is published, so absolute paths are left out."""
     text = file.read_text(errors="replace") if file.exists() else ""
     text = re.sub(r"\x1b\[[0-9;]*[A-Za-z]", "", text).replace(f"{Path.cwd()}/", "")
+    text = re.sub(r"(?<![\w.)%])/[^\W\d]\S*", "PATH", text)
     return [line.rstrip() for line in text.strip("\n").splitlines()][-SUMMARY_LINES:]
 
 

@@ -139,10 +139,8 @@ describe_tested_checkout() {
   if [[ $before$now == *modified* ]]; then echo "${before%, modified}, modified"; else echo "$before"; fi
 }
 
-# The record outlives the logs. It is published, so absolute paths are left out.
-first_failures() {
-  grep -asE -m 5 "$failure_pattern" "$results/$1.log" | sed -E 's#(^|[^[:alnum:].])/[^ ]+#\1PATH#g' | cut -c1-200
-}
+# The record outlives the logs.
+first_failures() { grep -asE -m 5 "$failure_pattern" "$results/$1.log" | cut -c1-200; }
 
 # add_to_record NAME RESULT SECONDS DETAIL
 add_to_record() {
