@@ -65,13 +65,23 @@ internal sealed record CephState(
             .Select(g => CopySetOf(g.Pool, g.Group, disks))
             .DistinctBy(set => (string.Join(' ', set.Nodes), set.Wanted, set.Needed, set.Active, set.Damaged))
             .ToList();
+
+        // Each pool has its own placement. One with little data has few groups, which would distort the estimate.
+        var mainPool =
+            StoredIn(CephNames.FileSystemDataPool) > StoredIn(CephNames.VolumePool)
+                ? CephNames.FileSystemDataPool
+                : CephNames.VolumePool;
+        var placements = groups
+            .Where(g => Text(g.Pool, "pool_name") == mainPool)
+            .Select(g => Array.ConvertAll(Items(g.Group, "up"), osd => osd.GetInt32()))
+            .ToList();
         return new StorageReport(now)
         {
             Error = isSettling && disks.Exists(disk => disk.Up) ? "Ceph is still collecting its disks' status" : null,
             Monitors = [.. monitors.Select(name => new StorageMonitor(name, inQuorum.Contains(name)))],
             Disks = disks,
             CopySets = disks.Count == 0 ? [] : [.. sets],
-            Usage = UsageOf(disks),
+            Usage = UsageOf(disks, placements),
             Problems = [.. ProblemsOf(groups.Select(g => g.Group)), .. SideProblemsOf(sets)],
             Warnings =
             [
@@ -161,25 +171,23 @@ internal sealed record CephState(
             ),
         ];
 
-    private StorageUsage UsageOf(List<StorageDisk> disks)
+    private StorageUsage UsageOf(List<StorageDisk> disks, List<int[]> placements)
     {
-        var pools = Items(Space, "pools")
-            .Where(pool => s_pools.Contains(Text(pool, "name")))
-            .Select(pool => pool.GetProperty("stats"))
-            .ToList();
         var limit = (int)Math.Round(OsdMap.GetProperty("full_ratio").GetDouble() * 100);
-        var fullest = disks
-            .Where(disk => disk is { Up: true, In: true, Bytes: > 0 })
-            .Select(disk => (int)(disk.UsedBytes * 100 / disk.Bytes))
-            .DefaultIfEmpty()
-            .Max();
+        var active = disks.FindAll(disk => disk is { Up: true, In: true, Bytes: > 0 });
+        var fullest = active.Select(disk => (int)(disk.UsedBytes * 100 / disk.Bytes)).DefaultIfEmpty().Max();
         return new StorageUsage(
-            pools.Sum(pool => Number(pool, "stored")),
-            pools.Select(pool => Number(pool, "max_avail")).DefaultIfEmpty().Min(),
+            s_pools.Sum(StoredIn),
+            WritableSpace.Of(active, placements, limit),
             Checks.TryGetProperty("OSD_FULL", out _) ? Math.Max(fullest, limit) : fullest,
             limit
         );
     }
+
+    private long StoredIn(string name) =>
+        Items(Space, "pools")
+            .Where(pool => Text(pool, "name") == name)
+            .Sum(pool => Number(pool.GetProperty("stats"), "stored"));
 
     // Ceph leaves out some empty lists.
     private static JsonElement[] Items(JsonElement parent, string name) =>

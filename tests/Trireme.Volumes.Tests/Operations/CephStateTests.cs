@@ -111,12 +111,79 @@ public sealed class CephStateTests
     }
 
     [Fact]
-    public void An_overflowed_estimate_counts_as_no_space() =>
-        Assert.Equal(new StorageUsage(5, 0, 12, 90), Report("active+clean", "012", "", "012", "012").Usage);
+    public void The_space_is_that_of_the_fullest_disk_even_if_Cephs_estimate_overflows() =>
+        Assert.Equal(new StorageUsage(5, 78 * 1024, 12, 90), Report("active+clean", "012", "", "012", "012").Usage);
+
+    // Each disk is SIZE/USED, and each placement group lists its OSDs.
+    [Theory]
+    [InlineData("8000/0 8000/0 2000/0", "012 012", 1800)] // Ceph estimates 5,400
+    [InlineData("1000/0 1000/0 1000/0 1000/0", "012 013 023 123", 1200)]
+    [InlineData("1000/0 1000/0 1000/0 1000/0", "0123 0123", 900)] // two sides
+    [InlineData("2000/0 2000/0 1000/0 1000/800", "012 013", 200)]
+    [InlineData("1000/0 1000/0 1000/0 1000/890", "012", 900)] // one that is being removed gets no writes
+    [InlineData("1000/0 1000/0 1000/950", "012", 0)]
+    [InlineData("1000/0", "", 0)]
+    public void The_first_disk_to_fill_sets_the_space(string disks, string groups, long expected)
+    {
+        var sizes = disks.Split(' ').Select(disk => Array.ConvertAll(disk.Split('/'), long.Parse));
+        var placements = groups
+            .Split(' ', StringSplitOptions.RemoveEmptyEntries)
+            .Select(group => group.Select(osd => osd - '0').ToArray());
+
+        var space = WritableSpace.Of(
+            sizes.Select((size, osd) => new StorageDisk(osd, $"n{osd}", Up: true, In: true, size[0], size[1])),
+            [.. placements],
+            limitPercent: 90
+        );
+
+        Assert.Equal(expected, space);
+    }
+
+    [Theory]
+    [InlineData(5, 80)]
+    [InlineData(6, 78)]
+    public void The_pool_with_the_most_data_sets_the_space(int shared, int kibibytes)
+    {
+        var state = Answers("active+clean", "012", "", "012", "012");
+        var osds = state.OsdMap.GetProperty("osds");
+        const string Copies = """ "size": 3, "min_size": 2""";
+        state = state with
+        {
+            OsdMap = JsonElement.Parse(
+                $$"""
+                {"full_ratio": 0.9, "osds": {{osds}}, "pools": [
+                  {"pool": 1, "pool_name": "volumes", {{Copies}} }, {"pool": 2, "pool_name": "shared-data", {{Copies}} }]}
+                """
+            ),
+            Groups = JsonElement.Parse(
+                """
+                {"pg_ready": true, "pg_stats": [
+                  {"pgid": "1.a", "state": "active", "up": [0]}, {"pgid": "2.a", "state": "active", "up": [2]}]}
+                """
+            ),
+            Space = JsonElement.Parse(
+                $$"""
+                {"pools": [
+                  {"name": "volumes", "stats": {"stored": 5} }, {"name": "shared-data", "stats": {"stored": {{shared}} } }]}
+                """
+            ),
+        };
+
+        Assert.Equal(new StorageUsage(5 + shared, kibibytes * 1024, 12, 90), state.ToReport(s_now).Usage);
+    }
 
     private static ConfigMap Map(string json) => new() { Data = new() { [StorageReport.Key] = json } };
 
     private static StorageReport Report(
+        string state,
+        string acting,
+        string complete,
+        string up,
+        string quorum,
+        string checks = ""
+    ) => Answers(state, acting, complete, up, quorum, checks).ToReport(s_now);
+
+    private static CephState Answers(
         string state,
         string acting,
         string complete,
@@ -131,7 +198,8 @@ public sealed class CephStateTests
         var space = Each("012", """{"id": #, "type": "osd", "kb": 100, "kb_used": 1#}""");
         var names = Each(quorum, "\"n#\"");
         var shards = Each(complete, "\"#\"");
-        var members = $"\"acting\": [{Each(acting, "#")}], \"avail_no_missing\": [{shards}]";
+        var holders = Each(acting, "#");
+        var members = $"\"up\": [{holders}], \"acting\": [{holders}], \"avail_no_missing\": [{shards}]";
         const string Pool = """{"pool": 1, "pool_name": "volumes", "size": 3, "min_size": 2}""";
         const string Overflowed = """{"stored": 5, "max_avail": 9223372036854775808}""";
         return new CephState(
@@ -143,7 +211,7 @@ public sealed class CephStateTests
             ),
             JsonElement.Parse($$"""{"pools": [{"name": "volumes", "stats": {{Overflowed}} }]}"""),
             JsonElement.Parse($$"""{"checks": { {{checks}} } }""")
-        ).ToReport(s_now);
+        );
 
         string Each(string ids, string template) =>
             string.Join(
