@@ -5,7 +5,7 @@ ready_pods() { k get deployment full -o 'jsonpath={.status.readyReplicas}'; }
 
 # Each pod holds an inotify instance, as a program that reloads its configuration does. On overlayfs, tail would poll.
 step_full_node() {
-  local address count
+  local address count wait_interval=0.5
   # A DNS replica may have come before the guest was cordoned, and would take one of the places.
   kubectl -n kube-system delete pods --field-selector spec.nodeName=guest --wait=false > /dev/null
   create apps/v1 Deployment full "replicas: 0, selector: {matchLabels: {app: full}}, template: {metadata: {labels: {app: full}}, spec: {
@@ -13,8 +13,8 @@ step_full_node() {
     tolerations: [{key: node.kubernetes.io/unschedulable, operator: Exists}],
     containers: [{name: c, image: 'localhost/kernel-volumes:1', resources: {limits: {memory: 16Mi}},
       command: [/bin/sh, -c, 'hostname > /index.html; httpd -h /; touch /dev/shm/f; exec /bin/tail -f /dev/shm/f']}]}}"
-  # An emulated CPU cannot start them all within the runtime's timeouts.
-  for count in $(seq 10 10 110); do
+  # Switching between processes is so slow on an emulated CPU that ten starts at once exceed the runtime's timeouts.
+  for count in $(seq 110); do
     k scale deployment full "--replicas=$count" > /dev/null
     await outputs "$count" ready_pods
   done
