@@ -208,11 +208,11 @@ public sealed class QualificationTests : IAsyncLifetime
     [Fact]
     public async Task The_record_of_a_benchmark_has_no_absolute_path()
     {
-        _sandbox.Write("hook-speed", "echo \"20/s, 1 / 2, $PWD/bench/run, --data=/opt/data\" > \"$work/summary\"");
+        _sandbox.Write("hook-speed", "echo \"20/s, 1 / 2, $PWD/bench/run, --data=/opt/data\" >> \"$work/summary\"");
 
         await RunAsync($"{Qualify} speed");
 
-        Assert.Equal("20/s, 1 / 2, bench/run, --data=PATH", await RecordedAsync(".summary[]"));
+        Assert.Equal("20/s, 1 / 2, bench/run, --data=PATH", await RecordedAsync(".summary[-1]"));
     }
 
     [Fact]
