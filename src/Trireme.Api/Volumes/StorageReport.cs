@@ -58,6 +58,14 @@ public sealed record StorageUsage(long UsedBytes, long AvailableBytes, int Perce
     public bool FillsSoon { get; init; }
 
     public bool Full => Percent >= LimitPercent;
+
+    /// <summary>Whether every disk stays below a percentage if these bytes are written.</summary>
+    public bool StaysBelow(int percent, long bytes)
+    {
+        // While data moves, a disk is emptier than it will be. The available space already allows for that.
+        var settled = Math.Max(Percent, (double)LimitPercent * UsedBytes / Math.Max(1, UsedBytes + AvailableBytes));
+        return settled + ((LimitPercent - settled) * bytes / Math.Max(1, AvailableBytes)) < percent;
+    }
 }
 
 /// <summary>Ceph's health as a server last saw it. Also the JSON of status commands; fields are only added.</summary>

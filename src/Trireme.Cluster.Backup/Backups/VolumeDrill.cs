@@ -20,7 +20,7 @@ public sealed class VolumeDrill(
 )
 {
     // Below the level at which the trash is emptied.
-    private const double MaxCephPercent = StorageUsage.WarningPercent - 10;
+    private const int MaxCephPercent = StorageUsage.WarningPercent - 10;
 
     private readonly ClaimBackups _backups = new(client, context);
 
@@ -190,8 +190,7 @@ public sealed class VolumeDrill(
         );
         var report = map is null ? null : StorageReport.Of(map, context.Time.GetUtcNow());
         var fits =
-            report is { State: StorageState.Healthy, Usage: { } usage }
-            && usage.Percent + (100.0 * bytes / Math.Max(1, usage.UsedBytes + usage.AvailableBytes)) < MaxCephPercent;
+            report is { State: StorageState.Healthy, Usage: { } usage } && usage.StaysBelow(MaxCephPercent, bytes);
         if (!fits)
         {
             throw new NoRoomException("Ceph is degraded or too full");

@@ -65,23 +65,13 @@ internal sealed record CephState(
             .Select(g => CopySetOf(g.Pool, g.Group, disks))
             .DistinctBy(set => (string.Join(' ', set.Nodes), set.Wanted, set.Needed, set.Active, set.Damaged))
             .ToList();
-
-        // Each pool has its own placement. One with little data has few groups, which would distort the estimate.
-        var mainPool =
-            StoredIn(CephNames.FileSystemDataPool) > StoredIn(CephNames.VolumePool)
-                ? CephNames.FileSystemDataPool
-                : CephNames.VolumePool;
-        var placements = groups
-            .Where(g => Text(g.Pool, "pool_name") == mainPool)
-            .Select(g => Array.ConvertAll(Items(g.Group, "up"), osd => osd.GetInt32()))
-            .ToList();
         return new StorageReport(now)
         {
             Error = isSettling && disks.Exists(disk => disk.Up) ? "Ceph is still collecting its disks' status" : null,
             Monitors = [.. monitors.Select(name => new StorageMonitor(name, inQuorum.Contains(name)))],
             Disks = disks,
             CopySets = disks.Count == 0 ? [] : [.. sets],
-            Usage = UsageOf(disks, placements),
+            Usage = UsageOf(disks, groups.ToLookup(g => Text(g.Pool, "pool_name"), g => PlacementGroup.Of(g.Group))),
             Problems = [.. ProblemsOf(groups.Select(g => g.Group)), .. SideProblemsOf(sets)],
             Warnings =
             [
@@ -171,14 +161,19 @@ internal sealed record CephState(
             ),
         ];
 
-    private StorageUsage UsageOf(List<StorageDisk> disks, List<int[]> placements)
+    private StorageUsage UsageOf(List<StorageDisk> disks, ILookup<string, PlacementGroup> groupsByPool)
     {
+        // Each pool has its own placement. One with little data has few groups, which would distort the estimate.
+        var mainPool =
+            StoredIn(CephNames.FileSystemDataPool) > StoredIn(CephNames.VolumePool)
+                ? CephNames.FileSystemDataPool
+                : CephNames.VolumePool;
         var limit = (int)Math.Round(OsdMap.GetProperty("full_ratio").GetDouble() * 100);
         var active = disks.FindAll(disk => disk is { Up: true, In: true, Bytes: > 0 });
         var fullest = active.Select(disk => (int)(disk.UsedBytes * 100 / disk.Bytes)).DefaultIfEmpty().Max();
         return new StorageUsage(
             s_pools.Sum(StoredIn),
-            WritableSpace.Of(active, placements, limit),
+            WritableSpace.Of(active, [.. groupsByPool[mainPool]], StoredIn(mainPool), limit),
             Checks.TryGetProperty("OSD_FULL", out _) ? Math.Max(fullest, limit) : fullest,
             limit
         );
@@ -189,13 +184,11 @@ internal sealed record CephState(
             .Where(pool => Text(pool, "name") == name)
             .Sum(pool => Number(pool.GetProperty("stats"), "stored"));
 
-    // Ceph leaves out some empty lists.
-    private static JsonElement[] Items(JsonElement parent, string name) =>
-        parent.TryGetProperty(name, out var list) ? [.. list.EnumerateArray()] : [];
+    private static JsonElement[] Items(JsonElement parent, string name) => CephMaps.Items(parent, name);
 
     private static string Text(JsonElement parent, string name) => parent.GetProperty(name).ToString();
 
-    // Ceph's estimates of space can overflow while disks are being replaced.
+    // A counter of Ceph that drops below zero appears as 16 EiB, which must not cost the whole report.
     private static long Number(JsonElement parent, string name) =>
         parent.GetProperty(name).TryGetInt64(out var number) ? Math.Max(number, 0) : 0;
 }

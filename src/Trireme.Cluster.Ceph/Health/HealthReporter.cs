@@ -24,7 +24,7 @@ public sealed class HealthReporter(
     private static readonly TimeSpan s_publishInterval = StorageReport.MaxAge / 4;
 
     private readonly VolumeScan _scan = new(client, ceph);
-    private readonly FillTrend _trend = new(time);
+    private readonly SpaceForecast _forecast = new(time);
     private readonly ChangeGate _changes = new(s_publishInterval, time);
     private readonly ObjectWatch<ConfigMap> _settings = new(
         StorageRecords.Namespace,
@@ -94,12 +94,7 @@ public sealed class HealthReporter(
             report = await ObserveAsync(report, isReleased, cancellationToken);
         }
 
-        if (isReadable && report.Usage is { } space)
-        {
-            var fillsSoon = _trend.Observe(space.UsedBytes, space.AvailableBytes);
-            report = report with { Usage = space with { FillsSoon = fillsSoon } };
-        }
-
+        report = _forecast.AddTo(report, previous);
         if (report.Error is null && StorageRecords.SideGapOf(settings) is { } gap)
         {
             report = report with

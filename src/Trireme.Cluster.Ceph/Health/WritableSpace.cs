@@ -1,4 +1,5 @@
 using Trireme.Api.Volumes;
+using Trireme.Cluster.Members;
 
 namespace Trireme.Cluster.Health;
 
@@ -6,21 +7,31 @@ namespace Trireme.Cluster.Health;
 /// <remarks>
 /// Writes spread evenly over the placement groups, so a disk gets the share of them that it holds. Ceph's own
 /// estimate, <c>max_avail</c>, assumes that this share follows the disk's size. That is wrong where a small node must
-/// hold a copy of everything, as each of three nodes does.
+/// hold a copy of everything, as each of three nodes does. A disk that is still receiving groups counts with its
+/// whole share of the data.
 /// </remarks>
 internal static class WritableSpace
 {
     /// <param name="disks">The disks that take writes.</param>
-    /// <param name="placements">For each placement group, the OSDs that should hold it.</param>
+    /// <param name="groups">The placement groups of a pool.</param>
+    /// <param name="storedBytes">The data in that pool.</param>
     /// <param name="limitPercent">When any disk is this full, all writes block.</param>
-    public static long Of(IEnumerable<StorageDisk> disks, IReadOnlyCollection<int[]> placements, int limitPercent)
+    public static long Of(
+        IEnumerable<StorageDisk> disks,
+        IReadOnlyCollection<PlacementGroup> groups,
+        long storedBytes,
+        int limitPercent
+    )
     {
-        var groupsOn = placements.SelectMany(osds => osds).CountBy(osd => osd).ToDictionary();
+        var groupsOn = groups.SelectMany(group => group.Up).CountBy(osd => osd).ToDictionary();
+        var receiving = groups.SelectMany(group => group.Destinations).ToHashSet();
         var estimates =
             from disk in disks
             where groupsOn.ContainsKey(disk.Osd)
-            let free = Math.Max(0, (disk.Bytes * limitPercent / 100) - disk.UsedBytes)
-            select free / groupsOn[disk.Osd] * placements.Count;
+            let share = storedBytes / groups.Count * groupsOn[disk.Osd]
+            let used = receiving.Contains(disk.Osd) ? Math.Max(disk.UsedBytes, share) : disk.UsedBytes
+            let free = Math.Max(0, (disk.Bytes * limitPercent / 100) - used)
+            select free / groupsOn[disk.Osd] * groups.Count;
         return estimates.DefaultIfEmpty().Min();
     }
 }

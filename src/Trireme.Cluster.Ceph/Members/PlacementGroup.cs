@@ -1,3 +1,4 @@
+using System.Text.Json;
 using Trireme.Ceph;
 
 namespace Trireme.Cluster.Members;
@@ -10,7 +11,10 @@ internal sealed record PlacementGroup(string[] States, int[] Acting)
     /// <summary>The OSDs that should hold it.</summary>
     public int[] Up { get; init; } = [];
 
-    public IEnumerable<int> BackfillTargets => States.Contains("backfilling") ? Up.Except(Acting) : [];
+    /// <summary>The OSDs that it has yet to be copied to.</summary>
+    public IEnumerable<int> Destinations => Up.Except(Acting);
+
+    public IEnumerable<int> BackfillTargets => States.Contains("backfilling") ? Destinations : [];
 
     public bool IsClean => IsActive && States.Contains("clean");
 
@@ -25,20 +29,19 @@ internal sealed record PlacementGroup(string[] States, int[] Acting)
             new("pg dump") { ["dumpcontents"] = CephCommand.List("pgs_brief") },
             cancellationToken
         );
-        return
-        [
-            .. CephMaps
-                .Items(dump, "pg_stats")
-                .Select(group => new PlacementGroup(
-                    CephMaps.Text(group, "state").Split('+'),
-                    [.. CephMaps.Items(group, "acting").Select(osd => osd.GetInt32())]
-                )
-                {
-                    Id = CephMaps.Text(group, "pgid"),
-                    Up = [.. CephMaps.Items(group, "up").Select(osd => osd.GetInt32())],
-                }),
-        ];
+        return Array.ConvertAll(CephMaps.Items(dump, "pg_stats"), Of);
     }
+
+    /// <summary>Reads an entry of <c>pg_stats</c>.</summary>
+    public static PlacementGroup Of(JsonElement group) =>
+        new(
+            CephMaps.Text(group, "state").Split('+'),
+            [.. CephMaps.Items(group, "acting").Select(osd => osd.GetInt32())]
+        )
+        {
+            Id = CephMaps.Text(group, "pgid"),
+            Up = [.. CephMaps.Items(group, "up").Select(osd => osd.GetInt32())],
+        };
 
     /// <summary>Whether Ceph refuses to serve it, because OSDs that are down may have newer writes.</summary>
     public static bool IsStale(IEnumerable<string> states) => states.Any(state => state is "down" or "incomplete");

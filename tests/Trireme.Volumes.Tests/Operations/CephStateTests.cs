@@ -111,32 +111,29 @@ public sealed class CephStateTests
     }
 
     [Fact]
-    public void The_space_is_that_of_the_fullest_disk_even_if_Cephs_estimate_overflows() =>
+    public void The_space_is_that_of_the_fullest_disk() =>
         Assert.Equal(new StorageUsage(5, 78 * 1024, 12, 90), Report("active+clean", "012", "", "012", "012").Usage);
 
-    // Each disk is SIZE/USED, and each placement group lists its OSDs.
-    [Theory]
-    [InlineData("8000/0 8000/0 2000/0", "012 012", 1800)] // Ceph estimates 5,400
-    [InlineData("1000/0 1000/0 1000/0 1000/0", "012 013 023 123", 1200)]
-    [InlineData("1000/0 1000/0 1000/0 1000/0", "0123 0123", 900)] // two sides
-    [InlineData("2000/0 2000/0 1000/0 1000/800", "012 013", 200)]
-    [InlineData("1000/0 1000/0 1000/0 1000/890", "012", 900)] // one that is being removed gets no writes
-    [InlineData("1000/0 1000/0 1000/950", "012", 0)]
-    [InlineData("1000/0", "", 0)]
-    public void The_first_disk_to_fill_sets_the_space(string disks, string groups, long expected)
+    [Fact]
+    public void A_counter_that_overflows_counts_as_zero()
     {
-        var sizes = disks.Split(' ').Select(disk => Array.ConvertAll(disk.Split('/'), long.Parse));
-        var placements = groups
-            .Split(' ', StringSplitOptions.RemoveEmptyEntries)
-            .Select(group => group.Select(osd => osd - '0').ToArray());
+        const string Space = """{"pools": [{"name": "volumes", "stats": {"stored": 18446744073709551000} }]}""";
+        var state = Answers("active+clean", "012", "", "012", "012") with { Space = JsonElement.Parse(Space) };
 
-        var space = WritableSpace.Of(
-            sizes.Select((size, osd) => new StorageDisk(osd, $"n{osd}", Up: true, In: true, size[0], size[1])),
-            [.. placements],
-            limitPercent: 90
-        );
+        Assert.Equal(new StorageUsage(0, 78 * 1024, 12, 90), state.ToReport(s_now).Usage);
+    }
 
-        Assert.Equal(expected, space);
+    [Fact]
+    public void Data_that_is_moving_counts_on_its_destination()
+    {
+        const string Group = """{"pgid": "1.a", "state": "active+remapped", "up": [0, 2], "acting": [0, 1]}""";
+        var state = Answers("active+clean", "012", "", "012", "012") with
+        {
+            Groups = JsonElement.Parse($$"""{"pg_ready": true, "pg_stats": [{{Group}}]}"""),
+            Space = JsonElement.Parse("""{"pools": [{"name": "volumes", "stats": {"stored": 20480} }]}"""),
+        };
+
+        Assert.Equal(new StorageUsage(20 * 1024, 70 * 1024, 12, 90), state.ToReport(s_now).Usage);
     }
 
     [Theory]
@@ -158,7 +155,8 @@ public sealed class CephStateTests
             Groups = JsonElement.Parse(
                 """
                 {"pg_ready": true, "pg_stats": [
-                  {"pgid": "1.a", "state": "active", "up": [0]}, {"pgid": "2.a", "state": "active", "up": [2]}]}
+                  {"pgid": "1.a", "state": "active", "up": [0], "acting": [0]},
+                  {"pgid": "2.a", "state": "active", "up": [2], "acting": [2]}]}
                 """
             ),
             Space = JsonElement.Parse(
@@ -201,7 +199,6 @@ public sealed class CephStateTests
         var holders = Each(acting, "#");
         var members = $"\"up\": [{holders}], \"acting\": [{holders}], \"avail_no_missing\": [{shards}]";
         const string Pool = """{"pool": 1, "pool_name": "volumes", "size": 3, "min_size": 2}""";
-        const string Overflowed = """{"stored": 5, "max_avail": 9223372036854775808}""";
         return new CephState(
             JsonElement.Parse($$"""{"quorum_names": [{{names}}], "monmap": {"mons": [{{monitors}}]} }"""),
             JsonElement.Parse($$"""{"full_ratio": 0.9, "pools": [{{Pool}}], "osds": [{{osds}}]}"""),
@@ -209,7 +206,7 @@ public sealed class CephStateTests
             JsonElement.Parse(
                 $$"""{"pg_ready": true, "pg_stats": [{"pgid": "1.a", "state": "{{state}}", {{members}} }]}"""
             ),
-            JsonElement.Parse($$"""{"pools": [{"name": "volumes", "stats": {{Overflowed}} }]}"""),
+            JsonElement.Parse("""{"pools": [{"name": "volumes", "stats": {"stored": 5} }]}"""),
             JsonElement.Parse($$"""{"checks": { {{checks}} } }""")
         );
 
