@@ -19,8 +19,9 @@ step_full_node() {
     await outputs "$count" ready_pods
   done
   ok "110 pods are ready"
+  # The pods have no probe, so the last one can be ready before it listens.
   for address in $(k get pods -l app=full -o 'jsonpath={.items[*].status.podIP}'); do
-    prints '^full-' lab exec server-1 -- curl -fsS --noproxy '*' --max-time 20 "http://$address/"
+    await prints '^full-' lab exec server-1 -- curl -fsS --noproxy '*' --max-time 20 "http://$address/"
   done
   guest '[ $(grep -lx 16777216 $(find /sys/fs/cgroup -name memory.max) | wc -l) -ge 110 ]'
   # Without one, tail would poll.
