@@ -54,6 +54,9 @@ jobs:
       - uses: actions/setup-dotnet@v5
         with:
           global-json-file: global.json
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 26
       - name: Run the tests as root
         env:
           SHARD: ${{ matrix.shard }}

@@ -9,7 +9,7 @@ public class ClientTests(LabFixture lab)
 
     [Fact]
     public Task The_client_for_JavaScript_does_the_scenario() =>
-        ScriptAsync("client-node", "node", Path.Combine(s_folder, "scenario.mjs"), Path.Combine(Repository.Root, "artifacts/tools/client-node-1.4.0"));
+        ScriptAsync("client-node", "node", Path.Combine(s_folder, "scenario.mjs"), Path.Combine(Repository.Root, "artifacts/tools/client-node-2.0.3"));
 
     // Another python3 that is found first does not see Debian's packages.
     [Fact]
