@@ -1,4 +1,4 @@
-# eng/release defines trireme_version, trireme_libc and trireme_tree.
+# eng/release defines trireme_version, trireme_libc, trireme_tree and trireme_preinst.
 
 # The files are packaged as they are: stripping would change the recorded checksums.
 %global __os_install_post %{nil}
@@ -22,6 +22,8 @@ Installing it starts nothing.
 
 %install
 cp -al "%{trireme_tree}/usr" "%{buildroot}/"
+
+%pre -f %{trireme_preinst}
 
 %post
 if [ -d /run/systemd/system ]; then
