@@ -54,9 +54,22 @@ binary_of() {
   # Early releases have only one kind of build, and the earliest have no bundle of engines.
   if grep -q -e --native "$clone/eng/publish"; then built=artifacts/native/trireme flags=(--native); fi
   [ ! -e "$clone/eng/engines" ] || "$clone/eng/engines" "$clone/artifacts/trireme-engines" >&2 || return
-  [ -x "$clone/$built" ] || "$clone/eng/publish" "${flags[@]}" >&2 || return
+  [ -x "$clone/$built" ] || with_sdk_of "$clone" "$clone/eng/publish" "${flags[@]}" >&2 || return
   echo "$clone/$built"
 }
+
+# with_sdk_of CLONE COMMAND...: runs it there with the .NET SDK that the clone names, from conda-forge if it is not installed.
+with_sdk_of() (
+  cd "$1" || exit
+  if ! dotnet --version &> /dev/null; then
+    version=$(jq -r '.sdk.version | split(".")[:2] | join(".")' global.json) || exit
+    sdk=$checkout/artifacts/tools/dotnet-$version
+    [ -x "$sdk/lib/dotnet/dotnet" ] || micromamba create -q -y -p "$sdk" -c conda-forge "dotnet-sdk=$version" "dotnet-aspnetcore=$version" ||
+      fail "an earlier release needs the .NET $version SDK: install it or micromamba"
+    export DOTNET_ROOT=$sdk/lib/dotnet PATH=$sdk/lib/dotnet:$PATH
+  fi
+  "${@:2}"
+)
 
 # Conditions. PATTERN is an extended regular expression for a line of stdout or stderr.
 
