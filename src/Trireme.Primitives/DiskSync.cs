@@ -3,7 +3,7 @@ using Microsoft.Win32.SafeHandles;
 
 namespace Trireme.Primitives;
 
-/// <summary>Calls fsync. .NET 10 ignores its errors, and cannot open a directory.</summary>
+/// <summary>Calls fsync. .NET ignores EROFS, which follows a disk error, and cannot open a directory.</summary>
 public static partial class DiskSync
 {
     private const int CloseOnExec = 0x80000;

@@ -11,7 +11,7 @@ public static class TokenKeyId
     public static string OfKey(ReadOnlySpan<byte> publicKey) => Base64Url.EncodeToString(SHA256.HashData(publicKey));
 
     /// <summary>Of the first public key of a PEM text; null when it has none.</summary>
-    public static string? OfPem(string pem) => PemEncoding.TryFind(pem, out var fields) ? OfKey(Convert.FromBase64String(pem[fields.Base64Data])) : null;
+    public static string? OfPem(string pem) => PemEncoding.TryFind(pem, out var fields) ? OfKey(Base64Text.Decode(pem[fields.Base64Data])) : null;
 
     /// <summary>Of the first public key of a PEM file; null when it has none or cannot be read.</summary>
     public static string? OfFirstIn(string path)

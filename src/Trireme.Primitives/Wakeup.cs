@@ -16,6 +16,6 @@ public sealed class Wakeup(TimeProvider time)
     public async Task WaitAsync(TimeSpan atMost, CancellationToken cancellationToken)
     {
         await using var timer = time.CreateTimer(_ => Call(), null, atMost, Timeout.InfiniteTimeSpan);
-        await _calls.Reader.TakeAsync(cancellationToken);
+        await _calls.Reader.ReadAsync(cancellationToken);
     }
 }

@@ -127,7 +127,7 @@ public sealed class WorkQueue<T> : IDisposable
     /// <exception cref="ChannelClosedException">The queue was shut down and is empty.</exception>
     public async ValueTask<T> GetAsync(CancellationToken cancellationToken)
     {
-        var (key, since) = await _ready.Reader.TakeAsync(cancellationToken);
+        var (key, since) = await _ready.Reader.ReadAsync(cancellationToken);
         Waited?.Invoke(_time.GetElapsedTime(since));
         lock (_lock)
         {

@@ -1,6 +1,5 @@
 using System.Threading.Channels;
 using Microsoft.Data.Sqlite;
-using Trireme.Primitives;
 
 namespace Trireme.Storage.Sqlite;
 
@@ -37,7 +36,7 @@ internal sealed class LogReaders : IDisposable
         LogReader reader;
         try
         {
-            reader = await _idle.Reader.TakeAsync(cancellationToken);
+            reader = await _idle.Reader.ReadAsync(cancellationToken);
         }
         catch (ChannelClosedException)
         {

@@ -149,6 +149,26 @@ public sealed class PackageTests(ReleaseFixture release) : IClassFixture<Release
         Assert.Equal((enginesStay, true), (Directory.Exists(_scratch["var/lib/trireme-engines"]), File.Exists(_scratch[file])));
     }
 
+    [Theory]
+    [InlineData("trireme_*_*.deb", "dpkg --root \"$0\" --log /dev/null --force-depends,bad-path,script-chrootless --install")]
+    [InlineData("*.rpm", "rpm --root \"$0\" --nodeps --noplugins --install")]
+    public async Task A_package_refuses_a_CPU_that_cannot_run_it(string package, string install)
+    {
+        // dpkg's scripts see the real /proc, and rpm's the one in its chroot.
+        var script = $"""
+            mkdir -p "$0/var/lib/dpkg" "$0/proc"
+            cp --parents /bin/sh /bin/grep $(ldd /bin/grep | grep -o '/[^ ]*' | grep -v :) "$0"
+            echo 'flags : fpu sse sse2 pni cx16 hypervisor' > "$0/proc/cpuinfo"
+            mount --bind "$0/proc/cpuinfo" /proc/cpuinfo
+            {install} "$1"
+            """;
+
+        var result = await Shell.TryAsync("unshare", ["--mount", "sh", "-ec", script, _scratch.Path, release[package]]);
+
+        Assert.Contains("this CPU lacks ssse3, and Trireme needs x86-64-v2", result.Errors, StringComparison.Ordinal);
+        Assert.False(File.Exists(_scratch["usr/lib/trireme/trireme"]));
+    }
+
     [Fact]
     public async Task The_rpm_installs_and_refuses_removal_while_the_machine_is_in_a_cluster()
     {
@@ -244,7 +264,7 @@ public sealed class PackageTests(ReleaseFixture release) : IClassFixture<Release
     {
         var bill = await File.ReadAllTextAsync(release["*.cdx.json"], TestContext.Current.CancellationToken);
 
-        Assert.All(["Microsoft.NETCore.App.Runtime.", "Microsoft.AspNetCore.App.Runtime.", "SQLitePCLRaw.lib."], name => Assert.Contains("pkg:nuget/" + name, bill, StringComparison.Ordinal));
+        Assert.All(["Microsoft.NETCore.App.Runtime.", "Microsoft.AspNetCore.App.Runtime.", "SQLite@"], name => Assert.Contains("pkg:nuget/" + name, bill, StringComparison.Ordinal));
         Assert.All(["etcd-server", "containerd", "containernetworking-plugins"], name => Assert.Contains($"pkg:deb/debian/{name}@", bill, StringComparison.Ordinal));
     }
 

@@ -39,6 +39,7 @@ public sealed class TestingPackageTests
         // NuGet takes a version that it has once seen for the same ever after: these go into a cache of the test's own.
         var cache = (await DotnetAsync("nuget", "locals", "global-packages", "--list", "--force-english-output")).Split(": ", 2)[1].Trim();
         var own = $"-p:RestorePackagesPath={folder["packages"]} -p:RestoreAdditionalProjectFallbackFolders={(Directory.GetDirectories(cache, "trireme.testing*").Length > 0 ? "" : cache)}";
+        await PageCommand.Of("examples/aspire/README.md", "dotnet tool install").TypeAsync(folder.Path);
         await PageCommand.Of("examples/aspire/README.md", "dotnet build").And($"--disable-build-servers {own}").TypeAsync(folder.Path);
 
         // Nothing is built again while the others run it.
@@ -52,7 +53,7 @@ public sealed class TestingPackageTests
         Assert.Contains("Total: 3, Errors: 0, Failed: 0", await aspire);
         await FollowTutorialAsync(folder, cache);
 
-        Task<string> RunAsync(string project, string name) => DotnetAsync(Path.Combine(folder["examples"], project, "bin", "Debug", "net10.0", name + ".dll"));
+        Task<string> RunAsync(string project, string name) => DotnetAsync(Path.Combine(folder["examples"], project, "bin", "Debug", "net11.0", name + ".dll"));
     }
 
     private static void AssertSymbolsWithSources(string package)

@@ -1,10 +1,10 @@
+using Trireme.Primitives;
+
 namespace Trireme.Api.Documents;
 
 /// <summary>Base64 as Go reads it: line breaks mean nothing, any other stranger is an error, padding is a must (RFC 4648, section 4).</summary>
 internal static class GoBase64
 {
-    private const string Alphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-
     /// <summary>Brings base64 into the one form that every reader takes: without line breaks, unused bits zero.</summary>
     /// <param name="text">The text.</param>
     /// <param name="canonical">The same bytes; the same string when it was in that form.</param>
@@ -14,7 +14,7 @@ internal static class GoBase64
         canonical = text;
         if (text.AsSpan().IndexOfAny('\r', '\n') < 0 && System.Buffers.Text.Base64.IsValid(text) && text.AsSpan().IndexOfAny(' ', '\t') < 0)
         {
-            canonical = WithoutUnusedBits(text);
+            canonical = Base64Text.ClearUnusedBits(text);
             fault = -1;
             return true;
         }
@@ -25,22 +25,8 @@ internal static class GoBase64
             return false;
         }
 
-        canonical = WithoutUnusedBits(text.Replace("\r", "", StringComparison.Ordinal).Replace("\n", "", StringComparison.Ordinal));
+        canonical = Base64Text.ClearUnusedBits(text.Replace("\r", "", StringComparison.Ordinal).Replace("\n", "", StringComparison.Ordinal));
         return true;
-    }
-
-    private static string WithoutUnusedBits(string text)
-    {
-        var padding = text.EndsWith("==", StringComparison.Ordinal) ? 2 : text.EndsWith('=') ? 1 : 0;
-        if (padding == 0)
-        {
-            return text;
-        }
-
-        var last = text.Length - padding - 1;
-        var value = Alphabet.IndexOf(text[last], StringComparison.Ordinal);
-        var used = value & (padding == 2 ? 0x30 : 0x3C);
-        return used == value ? text : $"{text.AsSpan(0, last)}{Alphabet[used]}{text.AsSpan(last + 1)}";
     }
 
     /// <summary>Index of the first fault; -1 when there is none.</summary>

@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text;
 using System.Text.RegularExpressions;
+using Trireme.Primitives;
 using YamlDotNet.Core;
 using YamlDotNet.Core.Events;
 
@@ -86,7 +87,7 @@ public static partial class YamlDocuments
         if (tag == "tag:yaml.org,2002:binary")
         {
             var bytes = new byte[text.Length];
-            return Convert.TryFromBase64String(text, bytes, out var length)
+            return Base64Text.TryDecode(text, bytes, out var length)
                 ? ApiScalar.String(Encoding.UTF8.GetString(bytes, 0, length))
                 : throw new ApiDocumentException("!!binary value contains invalid base64 data");
         }

@@ -6,6 +6,7 @@ using Trireme.Api.Schema;
 using Trireme.Cel;
 using Trireme.Cel.Functions;
 using Trireme.Cel.Values;
+using Trireme.Primitives;
 
 namespace Trireme.Api.Expressions;
 
@@ -110,7 +111,7 @@ public sealed class DocumentShape : Shape
         ApiArray => Value.Of(ValueKind.List, node, this),
         ApiScalar { Kind: JsonValueKind.String, Text: var text } => (_schema.Kind == SchemaKind.String ? _schema.Constraints?.Format : null) switch
         {
-            "byte" => Value.Made(Base64.IsValid(text) ? System.Convert.FromBase64String(text) : Value.Error("Invalid byte formatted string"), text.Length),
+            "byte" => Value.Made(Base64.IsValid(text) ? Base64Text.Decode(text) : Value.Error("Invalid byte formatted string"), text.Length),
             "duration" => Times.ParseDuration(text),
             "date" => Times.ParseTimestamp(text + "T00:00:00Z"),
             "date-time" => Times.ParseTimestamp(text),

@@ -1,5 +1,6 @@
 using System.Security.Cryptography;
 using System.Text;
+using Trireme.Primitives;
 
 namespace Trireme.Api.Validation;
 
@@ -100,5 +101,5 @@ internal static class AccessValidation
         }
     }
 
-    private static string? PemLabel(Place bytes) => Encoding.UTF8.GetString(Convert.FromBase64String(bytes.Text)) is var text && PemEncoding.TryFind(text, out var found) ? text[found.Label] : null;
+    private static string? PemLabel(Place bytes) => Encoding.UTF8.GetString(Base64Text.Decode(bytes.Text)) is var text && PemEncoding.TryFind(text, out var found) ? text[found.Label] : null;
 }

@@ -1,5 +1,6 @@
 using System.Text;
 using Trireme.Api.Documents;
+using Trireme.Primitives;
 
 namespace Trireme.Api.Validation;
 
@@ -66,7 +67,7 @@ internal static class ConfigValidation
     {
         try
         {
-            ApiNode.Parse(Convert.FromBase64String(encoded.Text));
+            ApiNode.Parse(Base64Text.Decode(encoded.Text));
             return true;
         }
         catch (FormatException e)

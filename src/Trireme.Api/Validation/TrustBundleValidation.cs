@@ -1,5 +1,6 @@
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
+using Trireme.Primitives;
 
 namespace Trireme.Api.Validation;
 
@@ -55,7 +56,7 @@ internal static class TrustBundleValidation
         {
             // Readers differ in what they pass over, so what begins as a block must be one.
             var isBlock = PemEncoding.TryFind(block, out var found);
-            var der = isBlock ? Convert.FromBase64String(block[found.Base64Data]) : [];
+            var der = isBlock ? Base64Text.Decode(block[found.Base64Data]) : [];
             var fault = !isBlock ? block.Contains(':', StringComparison.Ordinal) ? "has PEM block headers" : "does not parse as X.509"
                 : block[found.Label] != "CERTIFICATE" ? $"has bad block type: {block[found.Label]}"
                 : CertificateFault(der);

@@ -6,6 +6,7 @@ using Trireme.Api;
 using Trireme.Api.Documents;
 using Trireme.ApiServer.Requests;
 using Trireme.Component.Certificates;
+using Trireme.Primitives;
 
 namespace Trireme.ApiServer.Admission;
 
@@ -62,7 +63,7 @@ internal sealed class CertificateAdmission : IAdmissionPlugin
 
         try
         {
-            var pem = Encoding.ASCII.GetString(Convert.FromBase64String(spec!.GetString("request") ?? ""));
+            var pem = Encoding.ASCII.GetString(Base64Text.Decode(spec!.GetString("request") ?? ""));
             var asked = CertificateRequest.LoadSigningRequestPem(pem, HashAlgorithmName.SHA256, CertificateRequestLoadOptions.SkipSignatureValidation);
             if (!CertificateSubject.TryRead(asked.SubjectName, out var subject, out var problem))
             {

@@ -130,7 +130,7 @@ internal sealed class WebhookEndpoint
     private string? PathOf(ApiObject owner, string field) => Text(owner, field) is { } path ? Path.Combine(_directory, path) : null;
 
     private string? Pem(ApiObject owner, string field) =>
-        Text(owner, field + "-data") is { } data ? Encoding.UTF8.GetString(Convert.FromBase64String(data))
+        Text(owner, field + "-data") is { } data ? Encoding.UTF8.GetString(Base64Text.Decode(data))
         : PathOf(owner, field) is { } path ? File.ReadAllText(path) is { Length: > 0 } pem ? pem : throw new FormatException($"{path} is empty")
         : null;
 

@@ -6,7 +6,6 @@ using Microsoft.Extensions.Logging;
 using Trireme.Api.Documents;
 using Trireme.Api.Schema;
 using Trireme.ApiServer.Requests;
-using Trireme.Primitives;
 using Trireme.Storage;
 
 namespace Trireme.ApiServer.CustomResources;
@@ -67,7 +66,7 @@ internal sealed class CustomResourceController(
         {
             while (true)
             {
-                await _wake.Reader.TakeAsync(cancellationToken);
+                await _wake.Reader.ReadAsync(cancellationToken);
                 if (!await TrySyncAsync(cancellationToken))
                 {
                     await Task.Delay(s_retry, time, cancellationToken);

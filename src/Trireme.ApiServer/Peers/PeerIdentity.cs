@@ -3,6 +3,7 @@ using Microsoft.AspNetCore.Http;
 using Trireme.Api.Models;
 using Trireme.ApiServer.Authn;
 using Trireme.ApiServer.Requests;
+using Trireme.Primitives;
 using UserModel = Trireme.Api.Models.Authentication.V1.UserInfo;
 
 namespace Trireme.ApiServer.Peers;
@@ -51,7 +52,7 @@ internal sealed class PeerIdentity(ClientCertificateAuthenticator proxies, IRead
     {
         try
         {
-            var user = ModelJson.Read<UserModel>(Convert.FromBase64String(text));
+            var user = ModelJson.Read<UserModel>(Base64Text.Decode(text));
             var extra = (user.Extra ?? []).ToDictionary(e => e.Key, IReadOnlyList<string> (e) => e.Value, StringComparer.Ordinal);
             return string.IsNullOrEmpty(user.Username) ? null : new UserInfo(user.Username, user.Uid ?? "", user.Groups ?? [], extra);
         }

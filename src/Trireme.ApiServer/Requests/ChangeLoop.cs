@@ -1,6 +1,5 @@
 using System.Threading.Channels;
 using Microsoft.Extensions.Logging;
-using Trireme.Primitives;
 using Trireme.Storage;
 
 namespace Trireme.ApiServer.Requests;
@@ -62,7 +61,7 @@ internal sealed class ChangeLoop(IResourceReader reader, TimeProvider time, ILog
         {
             try
             {
-                await _wake.Reader.TakeAsync(cancellationToken);
+                await _wake.Reader.ReadAsync(cancellationToken);
                 await work(cancellationToken);
             }
             catch (Exception e)

@@ -27,7 +27,7 @@ internal sealed class WebhookClient(ApiObject config, IResourceReader reader, Ti
 
     private readonly ApiObject? _service = config.GetObject("service");
     private readonly ConcurrentDictionary<Uri, long> _failed = new();
-    private readonly Lazy<HttpClient> _http = new(() => OutsideClient.Trusting(Encoding.UTF8.GetString(Convert.FromBase64String(config.GetString("caBundle") ?? ""))));
+    private readonly Lazy<HttpClient> _http = new(() => OutsideClient.Trusting(Encoding.UTF8.GetString(Base64Text.Decode(config.GetString("caBundle") ?? ""))));
     private uint _turn;
 
     private string? Host => _service is null ? null : $"{_service.GetString("name")}.{_service.GetString("namespace")}.svc";

@@ -11,7 +11,7 @@ internal static class FurtherExtensions
         l.Add(".reverse(string): string", a => string.Concat(a[0].Text.EnumerateRunes().Reverse()));
         l.Add("base64.encode(bytes): string", a => Convert.ToBase64String(a[0].Bytes));
         l.Add("base64.decode(string): bytes", a => a[0].Text.PadRight((a[0].Size + 3) / 4 * 4, '=') is var text && Base64.IsValid(text)
-            ? Convert.FromBase64String(text)
+            ? Base64.DecodeFromChars(text)
             : Value.Error("illegal base64 data"));
         l.Add("math.greatest(list(A)): A", a => Lists.Extreme(a[0], 1));
         l.Add("math.least(list(A)): A", a => Lists.Extreme(a[0], -1));

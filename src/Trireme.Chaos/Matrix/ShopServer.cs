@@ -114,7 +114,7 @@ public sealed class ShopServer(string role, TimeProvider time)
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
-            await Console.Error.WriteLineAsync(error.Message);
+            await Console.Error.WriteLineAsync(error.Message, CancellationToken.None);
             Environment.Exit(1);
         }
         finally

@@ -29,7 +29,7 @@ internal sealed record KubeconfigEntry(ApiObject Fields, InputDocument Document,
         }
 
         var bytes = new byte[data.Length];
-        return Convert.TryFromBase64String(data, bytes, out var length)
+        return Base64Text.TryDecode(data, bytes, out var length)
             ? PemSource.FromText(Encoding.UTF8.GetString(bytes, 0, length))
             : throw Error(field + "-data", "is not valid base64");
     }

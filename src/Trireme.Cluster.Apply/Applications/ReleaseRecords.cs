@@ -4,6 +4,7 @@ using System.Text.Json;
 using System.Text.Json.Nodes;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
+using Trireme.Primitives;
 
 namespace Trireme.Cluster.Applications;
 
@@ -78,7 +79,7 @@ internal sealed class ReleaseRecords(ApiClient client, TimeProvider time)
     // JSON, gzipped, in Base64. JsonNode keeps the digits of the user's values as they are.
     private static JsonObject? Decode(byte[] stored)
     {
-        using var packed = new MemoryStream(Convert.FromBase64String(Encoding.ASCII.GetString(stored)));
+        using var packed = new MemoryStream(Base64Text.Decode(Encoding.ASCII.GetString(stored)));
         using var json = new GZipStream(packed, CompressionMode.Decompress);
         return JsonNode.Parse(json, documentOptions: new() { MaxDepth = 1000 }) as JsonObject;
     }

@@ -45,7 +45,7 @@ public sealed class RecoveryKey
         }
 
         var text = File.ReadAllText(path);
-        var secret = ConfigurationException.Reading(path, () => Convert.FromBase64String(text[PemEncoding.Find(text).Base64Data]));
+        var secret = ConfigurationException.Reading(path, () => Base64Text.Decode(text[PemEncoding.Find(text).Base64Data]));
         var former = pki.PathOf(FormerFile);
         return new RecoveryKey(
             HKDF.DeriveKey(HashAlgorithmName.SHA256, secret, Length, info: "trireme recovery key"u8.ToArray()),

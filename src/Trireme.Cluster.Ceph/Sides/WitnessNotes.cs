@@ -3,6 +3,7 @@ using System.Text;
 using System.Text.Json;
 using Trireme.Cluster.Members;
 using Trireme.Cluster.Membership;
+using Trireme.Primitives;
 using Trireme.Storage;
 using Trireme.Storage.Encryption;
 
@@ -65,7 +66,7 @@ internal sealed class WitnessNotes(IRevisionedStore etcd)
 
         try
         {
-            var json = Encoding.UTF8.GetString(SealedKey.Open(Convert.FromBase64String(encrypted), key));
+            var json = Encoding.UTF8.GetString(SealedKey.Open(Base64Text.Decode(encrypted), key));
             return JsonSerializer.Deserialize(json, MembersJson.Default.Assignment);
         }
         catch (Exception error) when (error is CryptographicException or FormatException or JsonException)

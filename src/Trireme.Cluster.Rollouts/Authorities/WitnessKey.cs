@@ -45,7 +45,7 @@ internal sealed class WitnessKey(string witness, IRevisionedStore etcd) : IDispo
             if (recipient is not null && stored?.StartsWith(header, StringComparison.Ordinal) != true)
             {
                 var key = Encoding.UTF8.GetBytes(authority.Pem.PrivateKeyPem);
-                var encrypted = Convert.ToBase64String(SealedKey.Seal(key, Convert.FromBase64String(recipient)));
+                var encrypted = Convert.ToBase64String(SealedKey.Seal(key, Base64Text.Decode(recipient)));
                 await etcd.WriteNoteAsync(KeyPrefix + name, header + encrypted, cancellationToken);
             }
         }
@@ -74,7 +74,7 @@ internal sealed class WitnessKey(string witness, IRevisionedStore etcd) : IDispo
         {
             try
             {
-                return Encoding.UTF8.GetString(SealedKey.Open(Convert.FromBase64String(encrypted), _own));
+                return Encoding.UTF8.GetString(SealedKey.Open(Base64Text.Decode(encrypted), _own));
             }
             catch (Exception error) when (error is CryptographicException or FormatException)
             {

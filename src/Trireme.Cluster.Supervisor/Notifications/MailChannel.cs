@@ -37,7 +37,7 @@ internal sealed class MailChannel(MailUrl mail, string to, IPAddress self) : ICh
 
             var reply = await client.SendAsync(message, cancellationToken);
             await client.DisconnectAsync(quit: true, cancellationToken);
-            return Receipt.Accepted($"SMTP 250: {reply}");
+            return Receipt.Accepted($"SMTP 250: {reply.ResponseText}");
         }
         catch (SmtpCommandException error)
         {

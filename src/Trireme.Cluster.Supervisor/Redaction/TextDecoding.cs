@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text;
 using System.Text.RegularExpressions;
+using Trireme.Primitives;
 
 namespace Trireme.Cluster.Redaction;
 
@@ -42,7 +43,7 @@ internal static partial class TextDecoding
         var digits = text.TrimEnd('=').Replace('-', '+').Replace('_', '/');
         var padded = digits.PadRight((digits.Length + 3) & ~3, 'A');
         var bytes = new byte[padded.Length];
-        return Convert.TryFromBase64String(padded, bytes, out var count)
+        return Base64Text.TryDecode(padded, bytes, out var count)
             ? Encoding.Latin1.GetString(bytes, 0, Math.Min(count, digits.Length * 3 / 4))
             : "";
     }

@@ -1,6 +1,7 @@
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using Trireme.Api.Documents;
+using Trireme.Primitives;
 
 namespace Trireme.Cluster.Packaging;
 
@@ -43,7 +44,7 @@ public sealed class ReleaseKey
 
         try
         {
-            var key = PublicKey.CreateFromSubjectPublicKeyInfo(Convert.FromBase64String(text[pem.Base64Data]), out _);
+            var key = PublicKey.CreateFromSubjectPublicKeyInfo(Base64Text.Decode(text[pem.Base64Data]), out _);
             using var ecdsa = key.GetECDsaPublicKey();
             using var rsa = key.GetRSAPublicKey();
             return ecdsa?.KeySize >= 256 || rsa?.KeySize >= 2048

@@ -2,6 +2,7 @@ using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using Trireme.Api.Documents;
+using Trireme.Primitives;
 
 namespace Trireme.Cluster.Registries;
 
@@ -69,7 +70,7 @@ internal sealed class RegistryAccess
         var encoded = Text(auth, "auth") ?? "";
         var decoded = new byte[encoded.Length];
         return
-            Convert.TryFromBase64String(encoded, decoded, out var length)
+            Base64Text.TryDecode(encoded, decoded, out var length)
             && Encoding.UTF8.GetString(decoded, 0, length).Split(':', 2) is [var name, var secret]
             ? new ApiObject { { "username", name }, { "password", secret } }
             : throw new FormatException(

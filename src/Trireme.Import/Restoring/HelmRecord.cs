@@ -20,8 +20,8 @@ internal sealed class HelmRecord
         _stored = stored;
         try
         {
-            var bytes = Convert.FromBase64String(stored.Root.Text("data", "release"));
-            bytes = IsSecret ? Convert.FromBase64String(Encoding.ASCII.GetString(bytes)) : bytes;
+            var bytes = Base64Text.Decode(stored.Root.Text("data", "release"));
+            bytes = IsSecret ? Base64Text.Decode(Encoding.ASCII.GetString(bytes)) : bytes;
             _release = ApiDocument.Parse(bytes is [0x1f, 0x8b, ..] ? Unzip(bytes) : bytes).Root;
         }
         catch (Exception error) when (error is FormatException or InvalidDataException or ApiDocumentException)

@@ -73,7 +73,7 @@ internal sealed class AuthClient(
             return await (url.Host is null ? ToOwnHosts : ToOthers).SendAsync(request, either.Token);
         }
         catch (Exception e)
-            when (e is HttpRequestException or UriFormatException or OperationCanceledException
+            when (e is HttpRequestException or UriFormatException or ArgumentException or OperationCanceledException
                 && !cancellationToken.IsCancellationRequested
             )
         {

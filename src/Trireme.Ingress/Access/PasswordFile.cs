@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using System.Security.Cryptography;
 using System.Text;
 using Trireme.Ingress.Scheduling;
+using Trireme.Primitives;
 
 namespace Trireme.Ingress.Access;
 
@@ -56,7 +57,7 @@ internal sealed class PasswordFile
         var bytes = new byte[MaxCredentialBytes];
         if (
             !header.StartsWith(Scheme, StringComparison.OrdinalIgnoreCase)
-            || !Convert.TryFromBase64Chars(header.AsSpan(Scheme.Length), bytes, out var length)
+            || !Base64Text.TryDecode(header[Scheme.Length..], bytes, out var length)
             || Encoding.Latin1.GetString(bytes, 0, length).Split(':', 2) is not [var user, _]
             || _users.GetValueOrDefault(user) is not { } test
         )

@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Security.Cryptography;
 using System.Text;
 using System.Text.RegularExpressions;
+using Trireme.Primitives;
 
 namespace Trireme.Ingress.Access;
 
@@ -39,12 +40,12 @@ internal static partial class PasswordHash
         {
             ["{PLAIN", var plain] => password =>
                 CryptographicOperations.FixedTimeEquals(password, Encoding.Latin1.GetBytes(plain)),
-            ["{SHA" or "{SSHA", var text]
-                when Convert.TryFromBase64String(text, bytes, out var length) && length >= 20 => password =>
-                CryptographicOperations.FixedTimeEquals(
-                    bytes.AsSpan(0, 20),
-                    Hash(HashAlgorithmName.SHA1, [.. password, .. bytes[20..length]])
-                ),
+            ["{SHA" or "{SSHA", var text] when Base64Text.TryDecode(text, bytes, out var length) && length >= 20 =>
+                password =>
+                    CryptographicOperations.FixedTimeEquals(
+                        bytes.AsSpan(0, 20),
+                        Hash(HashAlgorithmName.SHA1, [.. password, .. bytes[20..length]])
+                    ),
             _ => null,
         };
     }

@@ -99,9 +99,9 @@ internal sealed class Evidence
 
     private static void Halve(Span<Tally> tallies)
     {
-        foreach (ref var tally in tallies)
+        for (var i = 0; i < tallies.Length; i++)
         {
-            tally *= 0.5;
+            tallies[i] *= 0.5;
         }
     }
 }

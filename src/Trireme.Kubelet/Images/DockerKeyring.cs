@@ -3,6 +3,7 @@ using System.Text;
 using System.Text.Json;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Kubelet.Cri.V1;
+using Trireme.Primitives;
 
 namespace Trireme.Kubelet.Images;
 
@@ -96,7 +97,7 @@ internal sealed class DockerKeyring
     {
         var text = string.Concat(encoded.Where(c => !char.IsWhiteSpace(c)));
         var padded = text.PadRight((text.Length + 3) / 4 * 4, '=');
-        return Encoding.UTF8.GetString(Convert.FromBase64String(padded)).Split(':', 2);
+        return Encoding.UTF8.GetString(Base64Text.Decode(padded)).Split(':', 2);
     }
 
     // Go ignores the case of field names.

@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Net.WebSockets;
 using System.Text;
+using Trireme.Primitives;
 
 namespace Trireme.Kubelet.Streaming;
 
@@ -153,7 +154,7 @@ internal sealed class ChannelSocket(WebSocket socket, bool isText, TimeProvider 
 
         try
         {
-            return (text.WrittenSpan[0] - '0', Convert.FromBase64String(Encoding.ASCII.GetString(text.WrittenSpan[1..])));
+            return (text.WrittenSpan[0] - '0', Base64Text.Decode(Encoding.ASCII.GetString(text.WrittenSpan[1..])));
         }
         catch (FormatException e)
         {

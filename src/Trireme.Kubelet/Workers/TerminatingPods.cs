@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using System.Threading.Channels;
-using Trireme.Primitives;
 
 namespace Trireme.Kubelet.Workers;
 
@@ -21,7 +20,7 @@ internal sealed class TerminatingPods
             while (!stopping.IsCompleted)
             {
                 await refresh();
-                await Task.WhenAny(stopping, changes.Reader.TakeAsync(CancellationToken.None).AsTask());
+                await Task.WhenAny(stopping, changes.Reader.ReadAsync(CancellationToken.None).AsTask());
             }
         }
         finally

@@ -111,7 +111,7 @@ public sealed class FrameRelay : IAsyncDisposable
                 await Task.Delay(left, time, cancellationToken);
             }
 
-            Send((await _held.Reader.TakeAsync(CancellationToken.None)).Frame);
+            Send((await _held.Reader.ReadAsync(CancellationToken.None)).Frame);
         }
     }
 

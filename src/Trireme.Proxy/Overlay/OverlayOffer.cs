@@ -1,6 +1,7 @@
 using System.Net;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Validation;
+using Trireme.Primitives;
 
 namespace Trireme.Proxy.Overlay;
 
@@ -56,7 +57,7 @@ internal sealed record WireGuardKey
     public static WireGuardKey? Read(string? text)
     {
         Span<byte> bytes = stackalloc byte[32];
-        return text is not null && Convert.TryFromBase64String(text, bytes, out var length) && length == bytes.Length ? new(Convert.ToBase64String(bytes)) : null;
+        return text is not null && Base64Text.TryDecode(text, bytes, out var length) && length == bytes.Length ? new(Convert.ToBase64String(bytes)) : null;
     }
 
     public override string ToString() => _text;

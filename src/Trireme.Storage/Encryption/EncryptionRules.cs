@@ -181,7 +181,7 @@ internal sealed record EncryptionProvider(EncryptionKind Kind, string Name = "",
             var name = key.GetString("name") is { Length: > 0 } text && !text.Contains(':', StringComparison.Ordinal)
                 ? text : throw new ConfigurationException($"{field}.name: Required value: a name without ':'");
             var secret = new byte[32];
-            if (!Convert.TryFromBase64String(key.GetString("secret") ?? "", secret, out var length) || length is not (16 or 24 or 32))
+            if (!Base64Text.TryDecode(key.GetString("secret") ?? "", secret, out var length) || length is not (16 or 24 or 32))
             {
                 // The value itself is a secret also when it is wrong.
                 throw new ConfigurationException($"{field}.secret: Invalid value: \"{name}\": secret must be base64 of 16, 24 or 32 bytes");

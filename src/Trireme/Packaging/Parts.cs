@@ -5,6 +5,7 @@ using System.Text.Json.Serialization;
 using Trireme.Api;
 using Trireme.Cluster.Engines;
 using Trireme.Cluster.Packaging;
+using Trireme.Primitives;
 
 namespace Trireme.Packaging;
 
@@ -71,7 +72,7 @@ internal sealed record PackagePart(string Name, string Version, string License, 
     public static PackagePart Parse(string line)
     {
         var fields = line.Split('|', 5);
-        return new(fields[0], fields[1], fields[2], WebUtility.HtmlDecode(fields[4]), Convert.ToHexStringLower(Convert.FromBase64String(fields[3])));
+        return new(fields[0], fields[1], fields[2], WebUtility.HtmlDecode(fields[4]), Convert.ToHexStringLower(Base64Text.Decode(fields[3])));
     }
 }
 

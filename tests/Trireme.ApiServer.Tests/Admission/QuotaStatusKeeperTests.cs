@@ -73,7 +73,7 @@ public sealed class QuotaStatusKeeperTests : IAsyncLifetime
 
     private async Task UsedAsync(string expected, string quota = "q")
     {
-        var wanted = JsonDocument.Parse(expected).RootElement;
+        var wanted = JsonElement.Parse(expected);
         await Eventually.HoldsAsync(
             async () =>
             {

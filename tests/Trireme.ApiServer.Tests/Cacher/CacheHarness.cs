@@ -89,7 +89,7 @@ internal sealed class CacheHarness : IAsyncDisposable
         var body = new MemoryStream();
         var http = Context($"/api/v1/namespaces/{ns}/pods/{name}", "", accept, body);
         await _get.HandleAsync(http, Pods, RequestInfoFactory.Create(http), new TableWriter(Pods.Resource.Definition));
-        return JsonDocument.Parse(body.ToArray()).RootElement;
+        return JsonElement.Parse(body.ToArray());
     }
 
     /// <summary>Opens a watch; the test reads its lines.</summary>
@@ -164,7 +164,7 @@ internal sealed class WatchClient(Task answer, PipeReader reader, CancellationTo
             return null;
         }
 
-        var frame = JsonDocument.Parse(line).RootElement;
+        var frame = JsonElement.Parse(line);
         return (frame.GetProperty("type").GetString()!, frame.GetProperty("object"));
     }
 

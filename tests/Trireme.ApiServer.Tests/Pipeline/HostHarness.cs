@@ -77,7 +77,7 @@ internal sealed class HostHarness : IAsyncDisposable
 
     public HttpClient Admin(RunningHost host) => Client(host, "admin", "system:masters");
 
-    public static async Task<JsonElement> JsonAsync(HttpResponseMessage response) => JsonDocument.Parse(await response.Content.ReadAsStringAsync()).RootElement;
+    public static async Task<JsonElement> JsonAsync(HttpResponseMessage response) => JsonElement.Parse(await response.Content.ReadAsStringAsync());
 
     public async ValueTask DisposeAsync()
     {

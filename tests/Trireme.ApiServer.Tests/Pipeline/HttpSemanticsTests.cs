@@ -167,5 +167,5 @@ public sealed class HttpSemanticsTests : IAsyncLifetime
         return await answer.Content.ReadAsStringAsync(Cancelled);
     }
 
-    private async Task<JsonElement> JsonAsync(string path) => JsonDocument.Parse(await TextAsync(path)).RootElement;
+    private async Task<JsonElement> JsonAsync(string path) => JsonElement.Parse(await TextAsync(path));
 }

@@ -81,7 +81,7 @@ internal sealed record Answer(string Request, HttpStatusCode Status, string Body
     public JsonElement Succeeded()
     {
         Assert.True((int)Status is >= 200 and < 300, $"{Request} was answered with {(int)Status}: {Body[..Math.Min(Body.Length, 500)]}");
-        return JsonDocument.Parse(Body).RootElement;
+        return JsonElement.Parse(Body);
     }
 }
 

@@ -118,14 +118,16 @@ public sealed class EncryptingStoreTests
         Assert.Equal(["before", "after"], [await ServerPark.GetAsync(park["s2"], A), await ServerPark.GetAsync(park["s2"], B)]);
     }
 
-    [Fact]
-    public async Task Values_and_configurations_of_Kubernetes_are_understood()
+    [Theory]
+    [InlineData("MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=")]
+    [InlineData("MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWZ=")] // The same key, with an unused bit set.
+    public async Task Values_and_configurations_of_Kubernetes_are_understood(string secret)
     {
         using var directory = new TempDirectory();
         var path = directory["encryption.yaml"];
         await File.WriteAllTextAsync(
             path,
-            """
+            $$"""
             apiVersion: apiserver.config.k8s.io/v1
             kind: EncryptionConfiguration
             resources:
@@ -135,7 +137,7 @@ public sealed class EncryptingStoreTests
               - aesgcm:
                   keys:
                   - name: key1
-                    secret: MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=
+                    secret: {{secret}}
             """,
             Cancelled);
         var inner = new InMemoryStore();

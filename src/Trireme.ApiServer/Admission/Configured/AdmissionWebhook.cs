@@ -4,6 +4,7 @@ using Trireme.Api.Expressions;
 using Trireme.Api.Patch;
 using Trireme.ApiServer.Requests;
 using Trireme.ApiServer.Webhooks;
+using Trireme.Primitives;
 
 namespace Trireme.ApiServer.Admission.Configured;
 
@@ -54,7 +55,7 @@ internal sealed class AdmissionWebhook(ApiObject hook, WebhookClient client, Web
             response.GetArray("warnings")?.Strings.ToList().ForEach(request.Warn);
             response.GetObject("auditAnnotations")?.ToList().ForEach(a => request.Annotate($"{_name}/{a.Key}", a.Value.AsString() ?? ""));
             return response.GetBoolean("allowed") != true ? throw new ApiStatusException(Denial(response.GetObject("status") ?? []))
-                : response.GetString("patch") is { Length: > 0 } patch ? ApiNode.Parse(Convert.FromBase64String(patch))
+                : response.GetString("patch") is { Length: > 0 } patch ? ApiNode.Parse(Base64Text.Decode(patch))
                 : null;
         }
         catch (Exception e) when (e is WebhookException or FormatException)

@@ -1,4 +1,5 @@
 using System.Security.Cryptography;
+using Trireme.Primitives;
 
 namespace Trireme.Kubelet.Volumes.Certificates;
 
@@ -11,8 +12,7 @@ internal static class PemBlocks
         while (PemEncoding.TryFind(text, out var found))
         {
             blocks.Add(
-                PemEncoding.WriteString(text[found.Label], Convert.FromBase64String(text[found.Base64Data].ToString()))
-                    + "\n"
+                PemEncoding.WriteString(text[found.Label], Base64Text.Decode(text[found.Base64Data].ToString())) + "\n"
             );
             text = text[found.Location.End..];
         }

@@ -147,7 +147,7 @@ internal static class ServerCommand
             port = await host.Listening.WaitAsync(stopping);
             var kubeconfig = WriteKubeconfig(directory, pki, addresses, port);
             await host.Ready.WaitAsync(stopping);
-            await Console.Out.WriteLineAsync($"Ready. Use it with: export KUBECONFIG={kubeconfig}");
+            await Console.Out.WriteLineAsync($"Ready. Use it with: export KUBECONFIG={kubeconfig}", CancellationToken.None);
         }
         catch (OperationCanceledException)
         {

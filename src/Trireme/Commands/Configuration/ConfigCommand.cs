@@ -94,7 +94,7 @@ internal static class ConfigCommand
 
         foreach (var omission in translation.Omissions)
         {
-            await Console.Error.WriteLineAsync(TerminalText.Escape($"Not translated: {omission}"));
+            await Console.Error.WriteLineAsync(TerminalText.Escape($"Not translated: {omission}"), CancellationToken.None);
         }
 
         return translation.ToYaml();

@@ -2,7 +2,8 @@ using System.Threading.Channels;
 
 namespace Trireme.Primitives.Tests;
 
-public sealed class ChannelReadingTests
+// The work queues rely on this, and some releases of the runtime lose the item.
+public sealed class ChannelCancellationTests
 {
     [Fact]
     public async Task A_read_that_is_cancelled_as_it_begins_loses_no_item()
@@ -25,7 +26,7 @@ public sealed class ChannelReadingTests
             var (channel, stop) = (Channel.CreateUnbounded<int>(), new CancellationTokenSource());
             Volatile.Write(ref handedOver, stop);
             Thread.SpinWait(round % 16);
-            rounds.Add((channel.Reader.TakeAsync(stop.Token).AsTask(), channel.Reader));
+            rounds.Add((channel.Reader.ReadAsync(stop.Token).AsTask(), channel.Reader));
             channel.Writer.TryWrite(round);
         }
 
