@@ -23,7 +23,7 @@ internal static class CborDecoder
         var output = new ArrayBufferWriter<byte>(cbor.Length + 256);
         try
         {
-            var reader = new CborReader(cbor, CborConformanceMode.Lax);
+            var reader = new CborReader(cbor, new CborReaderOptions { ConformanceMode = CborConformanceMode.Lax, MaxDepth = JsonDepth.Read });
             using var json = new Utf8JsonWriter(output, DocumentWriter.Options);
             Copy(reader, json, later: null);
             if (reader.BytesRemaining > 0)

@@ -38,6 +38,7 @@ public sealed class CborTranscodingTests
     [Fact]
     public void Depth_and_size_are_bounded()
     {
+        Assert.Equal(2 * JsonDepth.Intake + 1, CborDecoder.ToJson(Enumerable.Repeat((byte)0x81, JsonDepth.Intake).Append((byte)0).ToArray()).Length);
         Assert.Contains("nested", Assert.Throws<FormatException>(() => CborDecoder.ToJson(Enumerable.Repeat((byte)0x81, 100_000).Append((byte)0).ToArray())).Message, StringComparison.Ordinal);
         Assert.Equal("0"u8, CborDecoder.ToJson(Enumerable.Repeat((byte)0xc6, 100_000).Append((byte)0).ToArray()));
         byte[] falsehoods = [0x9f, .. Enumerable.Repeat((byte)0xf4, JsonAnswer.MaxBodyBytes / 5), 0xff];
