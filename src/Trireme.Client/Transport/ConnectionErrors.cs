@@ -17,7 +17,7 @@ internal static class ConnectionErrors
                 $"the proxy responded with HTTP {(int)code}. Check its credentials and access rules",
             (_, SocketException { SocketErrorCode: SocketError.ConnectionRefused }) =>
                 "Connection refused. Check the host and port, and that the server is running",
-            (_, AuthenticationException tls) => DescribeTls(tls.Message)
+            (_, AuthenticationException tls) => DescribeTls(tls.GetBaseException().Message)
                 ?? $"TLS handshake failed: {tls.GetBaseException().Message}",
             _ => error.InnerException?.Message ?? error.Message,
         };

@@ -77,6 +77,12 @@ internal sealed class ProgramFetch(ProgramShelf shelf, PkiDirectory pki, string 
                 cancellationToken);
             return stream;
         }
+        catch (AuthenticationException e) when (e.InnerException is not null)
+        {
+            // The outer message only says to see the inner one, and callers show no more than that.
+            socket.Dispose();
+            throw new AuthenticationException(e.GetBaseException().Message, e);
+        }
         catch
         {
             socket.Dispose();

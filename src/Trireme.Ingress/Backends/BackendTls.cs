@@ -63,7 +63,7 @@ internal sealed record BackendTls(string ServerName)
         {
             await tls.DisposeAsync();
             cancellationToken.ThrowIfCancellationRequested();
-            throw new NotConnectedException($"the TLS handshake failed: {e.Message}");
+            throw new NotConnectedException($"the TLS handshake failed: {e.GetBaseException().Message}");
         }
     }
 
