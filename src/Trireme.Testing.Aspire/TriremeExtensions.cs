@@ -8,7 +8,7 @@ namespace Trireme.Testing.Aspire;
 /// <summary>Kubernetes for the projects of an app host.</summary>
 /// <example><code>
 /// var k8s = builder.AddTrireme("k8s", new() { Manifests = ["crds"], Nodes = 1 });
-/// builder.AddProject&lt;Projects.Operator&gt;("operator").WithReference(k8s).WaitFor(k8s);
+/// builder.AddDotnetProject("operator", "../Operator").WithReference(k8s).WaitFor(k8s);
 /// </code></example>
 public static class TriremeExtensions
 {

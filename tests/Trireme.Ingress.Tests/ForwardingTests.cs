@@ -34,7 +34,6 @@ public sealed class ForwardingTests
             "200 " + s_large
         ),
         ["chunk extension"] = new(Ok + Chunked + "002 ;a=b\r\nhi\r\n0;c\r\n\r\n"),
-        ["line feeds in chunks"] = new(Ok + Chunked + "2\nhi\n0\n\n"),
         ["every known header"] = new(Ok + KnownFields() + Sized),
         ["every known trailer"] = new($"{Ok}{Chunked}2\r\nhi\r\n0\r\n{KnownFields()}\r\n"),
         ["trailers"] = new(Ok + Chunked + "2\r\nhi\r\n0\r\nA: 1\r\nA: 2\r\nSet-Cookie: a\r\nContent-Length: 9\r\n\r\n"),
@@ -97,6 +96,7 @@ public sealed class ForwardingTests
         ["truncated body"] = new(Ok + "Content-Length: 3\r\n\r\nhi|close", "aborted"),
         ["truncated chunks"] = new(Ok + Chunked + "2\r\nhi\r\n|close", "aborted"),
         ["invalid chunk size"] = new(Ok + Chunked + "0x2\r\nhi\r\n0\r\n\r\n", "502"),
+        ["line feeds in chunks"] = new(Ok + Chunked + "2\nhi\n0\n\n", "502"),
         ["huge chunk size"] = new(Ok + Chunked + "10000000000000002\r\nhi\r\n0\r\n\r\n", "502"),
         ["endless chunk size"] = new(Ok + Chunked + "1;" + s_large, "502"),
         ["overlong chunk"] = new(Ok + Chunked + "1\r\nhi\r\n0\r\n\r\n", "502"),

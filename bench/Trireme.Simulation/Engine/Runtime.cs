@@ -56,7 +56,7 @@ internal static class Runtime
                 action();
                 break;
             case Task task:
-                ExecuteFromThreadPool(task, null);
+                ExecuteDirectly(task, null);
                 break;
             default:
                 ((IThreadPoolWorkItem)work).Execute();
@@ -70,7 +70,7 @@ internal static class Runtime
         type.GetField(name, BindingFlags.NonPublic | BindingFlags.Public | BindingFlags.Static | BindingFlags.Instance)?.GetValue(owner) ?? throw new MissingFieldException(type.Name, name);
 
     [UnsafeAccessor(UnsafeAccessorKind.Method)]
-    private static extern void ExecuteFromThreadPool(Task task, Thread? thread);
+    private static extern void ExecuteDirectly(Task task, Thread? thread);
 
     [UnsafeAccessor(UnsafeAccessorKind.StaticField, Name = "<DefaultSeed>k__BackingField")]
     private static extern ref ulong StringSeed([UnsafeAccessorType("System.Marvin, System.Private.CoreLib")] object? type);
