@@ -157,7 +157,7 @@ public sealed class PackageTests(ReleaseFixture release) : IClassFixture<Release
         // dpkg's scripts see the real /proc, and rpm's the one in its chroot.
         var script = $"""
             mkdir -p "$0/var/lib/dpkg" "$0/proc"
-            cp --parents /bin/sh /bin/grep $(ldd /bin/grep | grep -o '/[^ ]*' | grep -v :) "$0"
+            cp --parents /bin/sh /bin/grep $(ldd /bin/grep | grep -o '/[^ ]*') "$0"
             echo 'flags : fpu sse sse2 pni cx16 hypervisor' > "$0/proc/cpuinfo"
             mount --bind "$0/proc/cpuinfo" /proc/cpuinfo
             {install} "$1"
