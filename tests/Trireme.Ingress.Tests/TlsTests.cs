@@ -1,8 +1,11 @@
 using System.Buffers;
+using System.Net;
 using System.Net.Security;
+using System.Net.Sockets;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using System.Text.Json.Nodes;
+using Trireme.Ingress.Backends;
 using Trireme.Ingress.Serving;
 
 namespace Trireme.Ingress.Tests;
@@ -76,6 +79,21 @@ public sealed class TlsTests(ServingRig rig) : IClassFixture<ServingRig>
         );
         Assert.Empty(await site.ApplyAsync("i", "/ secure", ["backend-protocol=HTTPS", .. annotations]));
         Assert.Equal(expected, await site.HeaderAsync("/", "Peer"));
+    }
+
+    [Fact]
+    public async Task A_failed_handshake_with_a_backend_names_its_cause()
+    {
+        var backend = rig.Own(await Echo.StartAsync("backend", Issue("CN=backend", s_ca)));
+        using var client = new TcpClient();
+        await client.ConnectAsync(IPAddress.Loopback, backend.Port, Rig.Token);
+        var tls = new BackendTls("backend.test") { Names = "backend.test", Authorities = [s_otherCa] };
+
+        var error = await Assert.ThrowsAsync<NotConnectedException>(async () =>
+            await tls.HandshakeAsync(client.GetStream(), null, TimeProvider.System, Rig.Token)
+        );
+
+        Assert.Contains("certificate was rejected", error.Message, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -46,7 +46,7 @@ public sealed class ProgramTransferTests : IDisposable
         await using var strange = await ServeAsync(_server, stranger);
 
         Assert.NotNull(await Fetch(stranger).RunAsync(program, [serving.Address], Token));
-        Assert.NotNull(await Fetch(_pki).RunAsync(program, [strange.Address], Token));
+        Assert.Contains("certificate is invalid", await Fetch(_pki).RunAsync(program, [strange.Address], Token), StringComparison.Ordinal);
         Assert.False(_machine.Has(program));
     }
 
