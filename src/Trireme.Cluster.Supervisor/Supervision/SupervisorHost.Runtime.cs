@@ -12,7 +12,7 @@ public sealed partial class SupervisorHost
 
     private void LinkStandardPaths()
     {
-        var ownsHost = _directory.Root == MachineDirectory.DefaultRoot || new SystemService(_directory).IsInstalled;
+        var ownsHost = new SystemService(_directory).OwnsHost;
         foreach (var warning in _config.IsNode ? new StandardPaths(_directory).Link(ownsHost) : [])
         {
             _logger.LogWarning("{Warning}", warning);

@@ -97,6 +97,19 @@ public sealed class MachineProtectionTests : IDisposable
     }
 
     [Fact]
+    public void The_default_directory_owns_its_host_without_a_service_and_another_only_with_one()
+    {
+        var standard = new SystemService(new(MachineDirectory.DefaultRoot)) { Folder = _folder.Path };
+        var other = new SystemService(new(_folder["machine"])) { Folder = _folder.Path };
+
+        Assert.True(standard.OwnsHost);
+        Assert.False(other.OwnsHost);
+
+        File.WriteAllText(_folder[other.Name], "");
+        Assert.True(other.OwnsHost);
+    }
+
+    [Fact]
     public void Inotify_and_neighbour_limits_are_raised_and_never_lowered()
     {
         Directory.CreateDirectory(_folder["fs/inotify"]);

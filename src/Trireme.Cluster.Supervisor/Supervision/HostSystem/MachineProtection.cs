@@ -43,9 +43,15 @@ internal sealed class MachineProtection(
         try
         {
             PreallocateDatabase(directory.Etcd);
-            if (_service.RunsThisProcess)
+            var isService = _service.RunsThisProcess;
+            if (isService || (_service.OwnsHost && KernelTunables.OwnsKernel))
             {
-                await ConfigureHostAsync(config(), cancellationToken);
+                ConfigureHost(config());
+            }
+
+            if (isService)
+            {
+                await ConfigureServiceAsync(config(), cancellationToken);
             }
 
             _lastError = null;
@@ -61,7 +67,7 @@ internal sealed class MachineProtection(
         }
     }
 
-    private async Task ConfigureHostAsync(MachineConfig current, CancellationToken cancellationToken)
+    private void ConfigureHost(MachineConfig current)
     {
         if (current is { IsNode: true, SetsKernelTunables: true } && KernelTunables.OwnsKernel)
         {
@@ -72,7 +78,10 @@ internal sealed class MachineProtection(
         {
             SystemService.EnsureFile(VolumeUdevRules.Path, VolumeUdevRules.Text);
         }
+    }
 
+    private async Task ConfigureServiceAsync(MachineConfig current, CancellationToken cancellationToken)
+    {
         // Protecting nearly all memory would turn the service's page cache into OOM kills elsewhere.
         _needsReload |= _service.EnsureDropIns(
             Math.Min(

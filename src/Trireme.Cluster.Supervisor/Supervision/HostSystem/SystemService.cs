@@ -19,6 +19,9 @@ public sealed partial class SystemService(MachineDirectory directory)
     /// <summary>Whether the service is there.</summary>
     public bool IsInstalled => File.Exists(FileName);
 
+    /// <summary>Whether this is the host's installed machine, with any init system, and not a trial in another directory.</summary>
+    internal bool OwnsHost => directory.Root == MachineDirectory.DefaultRoot || IsInstalled;
+
     /// <summary>Folder of units; another one for tests.</summary>
     internal string Folder { get; init; } = Units;
 
