@@ -41,7 +41,7 @@ public sealed class SystemCatalogTests : IDisposable
         const string Mismatches = """
             source tests/system/catalog.sh
             while read -r name needs; do
-              declare -f "run_$name" | grep -qE '\$\{?binary|trireme up|test_shard'; uses=$?
+              grep -qE '\$\{?binary|trireme up|test_shard' <<< "$(declare -f "run_$name")"; uses=$?
               [[ " ${needs%%|*}" =~ \ (binary|lab)\  ]]; [ $? = $uses ] || echo "$name"
             done < <(catalog)
             """;
