@@ -144,7 +144,8 @@ public static class KubeletHost
         var metrics = new MetricsRegistry();
         var pulled = new PulledImages(store, secrets);
         bool IsOn(FailoverSwitch setting) => setting.IsOn(namespaces?.Get(null, FailoverSwitches.NamespaceName)?.Metadata);
-        var diskBudget = new DiskBudget(options) { Logger = log };
+        var diskSpace = new DiskSpace(options.ScratchFiles, time);
+        var diskBudget = new DiskBudget(options) { Logger = log, SpaceWithoutScratchOf = diskSpace.Of };
         using var mirror = ImageMirror.Create(
             options, diskBudget, () => node.HostIPs[0], ownRuntime, client, pulled, events, metrics, time, log);
         var images = new ImageManager(cri, objects, pulled, events, time, options.MaxParallelImagePulls, mirror, options.RegistryCredentialsFile)
@@ -245,6 +246,7 @@ public static class KubeletHost
             cri, options.ImageGcHighThreshold, options.ImageGcLowThreshold, time, loggers.CreateLogger<ImageGarbageCollector>())
         {
             TrimCopies = () => mirror?.Trim(),
+            SpaceOf = diskSpace.Of,
         };
         diskBudget.Register(DiskUse.UnusedImages, imageCollector);
         diskBudget.Register(DiskUse.Trash, localVolumes.Trash);
@@ -256,7 +258,7 @@ public static class KubeletHost
 
         var logManager = new ContainerLogManager(
             cri, logLinks, options.ContainerLogMaxSize, options.ContainerLogMaxFiles, time, loggers.CreateLogger<ContainerLogManager>());
-        var signals = new NodeSignals(machine, cri);
+        var signals = new NodeSignals(machine, cri) { SpaceOf = diskSpace.Of };
         disk.FindImageDisk = () => signals.ImageDisk;
         var diskUsage = new DiskUsage(cri, paths, persistent);
         var eviction = new EvictionManager(

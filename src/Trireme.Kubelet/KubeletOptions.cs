@@ -85,6 +85,9 @@ public sealed record KubeletOptions
     /// <summary>Directory of links to them, under names that tell pod, namespace and container.</summary>
     public string ContainerLogDirectory { get; init; } = "/var/log/containers";
 
+    /// <summary>Patterns of short-lived files, for which no pod is evicted and no data is deleted.</summary>
+    public IReadOnlyList<string> ScratchFiles { get; init; } = [];
+
     /// <summary>Whether <c>/logs/</c> serves /var/log and log queries.</summary>
     public bool ServesNodeLogs { get; init; } = true;
 

@@ -8,10 +8,10 @@ internal sealed class SmallDisk : IDisposable
 {
     private readonly TempDirectory _place = new();
 
-    public SmallDisk()
+    public SmallDisk(string size = "256k")
     {
         Directory.CreateDirectory(Path);
-        Run("mount", "-t", "tmpfs", "-o", "size=256k", "tmpfs", Path);
+        Run("mount", "-t", "tmpfs", "-o", $"size={size}", "tmpfs", Path);
     }
 
     public string Path => _place["disk"];

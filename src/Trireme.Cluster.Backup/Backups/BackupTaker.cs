@@ -232,13 +232,18 @@ internal sealed class BackupTaker(BackupContext context, BackupRepository reposi
         }
     }
 
-    // etcd snapshots need room too. On the data disk, the kubelet evicts pods when 10 % are left.
+    // etcd snapshots need room too. On the data disk they leave as much as the kubelet's disk budget, or the trash would be erased.
     private string? FindShortage()
     {
         PrivateFile.CreateDirectory(repository.Place);
         var drive = new DriveInfo(repository.Place);
         var isDataDisk = FileStatus.Of(repository.Place)?.Device == FileStatus.Of(context.Machine.Root)?.Device;
-        var reserved = ReservedBytes ?? (isDataDisk ? drive.TotalSize / 8 : Math.Min(drive.TotalSize / 20, 8L << 30));
+        var reserved = ReservedBytes
+            ?? (
+                isDataDisk
+                    ? (drive.TotalSize / 10) + Math.Min(drive.TotalSize / 16, 5L << 30)
+                    : Math.Min(drive.TotalSize / 20, 8L << 30)
+            );
         return drive.AvailableFreeSpace < reserved
             ? $"{repository.Place} is too full for volume backups, which leave {reserved >> 20} MiB free"
             : null;

@@ -50,8 +50,10 @@ public static class SnapshotArchive
     /// <param name="key">Opens it.</param>
     /// <param name="database">Path for the database; null checks only. Left whole or not at all.</param>
     /// <param name="cancellationToken">Ends the reading.</param>
+    /// <param name="beforeDatabase">May refuse the database, whose size it learns.</param>
     /// <exception cref="SnapshotException">It is no snapshot, damaged, cut off, or for another key.</exception>
-    public static async Task<(SnapshotHeader Header, SnapshotManifest Manifest)> OpenAsync(Stream source, RecoveryKey key, string? database, CancellationToken cancellationToken)
+    public static async Task<(SnapshotHeader Header, SnapshotManifest Manifest)> OpenAsync(
+        Stream source, RecoveryKey key, string? database, CancellationToken cancellationToken, Action<SnapshotManifest>? beforeDatabase = null)
     {
         var (line, header) = await ReadLinesAsync(source, cancellationToken);
         key = key.For(header.Key);
@@ -66,6 +68,7 @@ public static class SnapshotArchive
         try
         {
             var manifest = await ReadManifestAsync(plain, cancellationToken);
+            beforeDatabase?.Invoke(manifest);
             await CopyDatabaseAsync(plain, manifest, database, cancellationToken);
             if (await open.ReadAsync(new byte[1], cancellationToken) > 0)
             {

@@ -10,4 +10,7 @@ public sealed class SnapshotException(string message, Exception? inner = null) :
 
     /// <summary>Whether its content was read, and is not what was written.</summary>
     public bool IsDamage { get; init; }
+
+    /// <summary>Whether this machine's disk has no room for the work, which says nothing about the snapshot.</summary>
+    public bool IsDiskFull { get; init; }
 }

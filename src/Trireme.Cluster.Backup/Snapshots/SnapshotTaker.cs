@@ -46,7 +46,7 @@ public sealed class SnapshotTaker(MachineDirectory directory, MachineConfig conf
         var site = BackupSite.Of(directory).NameOf(cluster);
         var created = await UnusedTimeAsync(existing, site, cancellationToken);
         Failpoints.Reach(Moment.BeforeSnapshot);
-        var version = await ReceiveAsync(database, cancellationToken);
+        var version = await ReceiveAsync(database, work, cancellationToken);
         var contents = await Task.Run(() => StoreContents.Read(database, cancellationToken), cancellationToken);
         var length = new FileInfo(database).Length;
         var header = new SnapshotHeader
@@ -127,7 +127,7 @@ public sealed class SnapshotTaker(MachineDirectory directory, MachineConfig conf
         return now;
     }
 
-    private async Task<string> ReceiveAsync(string database, CancellationToken cancellationToken)
+    private async Task<string> ReceiveAsync(string database, SnapshotWork work, CancellationToken cancellationToken)
     {
         var own = EtcdAddresses.ClientUrl(config.AdvertiseAddress);
         var options = EtcdMembers.Options(directory, KnownEndpoints.Load(directory).Members(config.AdvertiseAddress));
@@ -139,6 +139,7 @@ public sealed class SnapshotTaker(MachineDirectory directory, MachineConfig conf
         void Report(long bytes, Action progress)
         {
             progress();
+            work.RequireSpace(ReservedBytes, "a snapshot");
             say(string.Create(CultureInfo.InvariantCulture, $"received {bytes >> 20} MiB from etcd"));
         }
 

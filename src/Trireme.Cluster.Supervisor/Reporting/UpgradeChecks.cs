@@ -53,7 +53,7 @@ internal static class UpgradeChecks
     ];
 
     /// <summary>Whether there is a young snapshot, proved by a restore.</summary>
-    public static bool IsSaved(SnapshotRecord? last, DateTimeOffset now) => last is { Proved: { } proved } && now - last.Taken < SnapshotAge && now - proved < SnapshotAge;
+    public static bool IsSaved(SnapshotRecord? last, DateTimeOffset now) => last is { Proved: { } proved } && now - last.Taken < SnapshotAge && proved >= last.Taken;
 
     private static UpgradeCheck Order(UpgradeCircumstances seen) => seen.Order switch
     {

@@ -358,6 +358,8 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
             "--root-dir", directory.Kubelet,
             "--log-dir", directory.PodLogs,
             "--container-log-dir", directory.ContainerLogs,
+            "--scratch-files", Path.Combine(directory.SnapshotWork, "*"),
+            "--scratch-files", Path.Combine(directory.Etcd, "member", "snap", "db.tmp.*"), // of a defragmentation
             "--pod-manifest-path", directory.Manifests,
             "--cluster-dns", config.RunsNodeLocalDns ? $"{ClusterDefaults.NodeLocalDnsFor(config.ServiceRanges.First)},{config.ClusterDns}" : config.ClusterDns.ToString(),
             "--cluster-domain", config.ClusterDomain,

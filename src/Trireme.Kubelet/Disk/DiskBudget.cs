@@ -21,6 +21,9 @@ internal sealed class DiskBudget(KubeletOptions options)
 
     public Func<string, (long Total, long Free)> SpaceOf { get; init; } = Linux.DiskSpace;
 
+    /// <summary>For the uses whose data cannot be fetched again. The others must not write into borrowed space.</summary>
+    public Func<string, (long Total, long Free)>? SpaceWithoutScratchOf { get; init; }
+
     public ILogger Logger { get; init; } = NullLogger.Instance;
 
     public void Register(DiskUse use, IReclaimable holder) => _holders.Add(use, holder);
@@ -28,9 +31,13 @@ internal sealed class DiskBudget(KubeletOptions options)
     /// <summary>What a use may take now. It is negative if the use must give space back.</summary>
     public long SpareBytes(DiskUse use, string directory)
     {
-        var (total, free) = SpaceOf(directory);
+        var spaceOf = use >= DiskUse.Trash ? SpaceWithoutScratchOf ?? SpaceOf : SpaceOf;
+        var (total, free) = spaceOf(directory);
         return free - ReserveOf(use, total);
     }
+
+    /// <summary>So little that freeing it is not worth the loss of data.</summary>
+    public long NegligibleBytes(string directory) => SpaceOf(directory).Total / 1000;
 
     /// <summary>An estimate of what a use could take after <see cref="MakeRoomAsync"/>.</summary>
     public async Task<long> ObtainableBytesAsync(DiskUse use, string directory, CancellationToken cancellationToken) =>

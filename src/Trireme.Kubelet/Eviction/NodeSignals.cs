@@ -1,6 +1,7 @@
 using Trireme.Api.Models.Core.V1;
 using Trireme.Kubelet.Cri;
 using Trireme.Kubelet.NodeStatus;
+using Trireme.Kubelet.Os;
 
 namespace Trireme.Kubelet.Eviction;
 
@@ -13,6 +14,8 @@ internal readonly record struct Observation(long Available, long Capacity);
 internal sealed class NodeSignals(Machine machine, ICri cri)
 {
     private string? _imagePlace;
+
+    public Func<string, (long Total, long Free)> SpaceOf { get; init; } = Linux.DiskSpace;
 
     /// <summary>Whether images and what containers write lie on a disk of their own; known after the first reading.</summary>
     public bool ImagesApart { get; private set; }
@@ -66,12 +69,12 @@ internal sealed class NodeSignals(Machine machine, ICri cri)
         }
     }
 
-    private static void Add(Dictionary<EvictionSignal, Observation> observed, Machine machine, EvictionSignal bytes, EvictionSignal files)
+    private void Add(Dictionary<EvictionSignal, Observation> observed, Machine machine, EvictionSignal bytes, EvictionSignal files)
     {
-        var disk = machine.Disk;
-        if (disk.TotalBytes > 0)
+        var disk = SpaceOf(machine.RootDirectory);
+        if (disk.Total > 0)
         {
-            observed[bytes] = new(disk.AvailableBytes, disk.TotalBytes);
+            observed[bytes] = new(disk.Free, disk.Total);
         }
 
         var inodes = machine.Inodes;

@@ -28,6 +28,8 @@ internal sealed class ImageGarbageCollector(ICri cri, double highThreshold, doub
     /// <summary>Frees the space of copies for other nodes, before an imported image has to go.</summary>
     public Action? TrimCopies { get; init; }
 
+    public Func<string, (long Total, long Free)> SpaceOf { get; init; } = Linux.DiskSpace;
+
     public Task RunAsync(CancellationToken cancellationToken) => Loops.EveryAsync(s_period, time, stop => CollectAsync(highThreshold, stop), cancellationToken);
 
     /// <summary>Removes images while more than <paramref name="threshold"/> of the disk is used, down to the low threshold.</summary>
@@ -118,7 +120,7 @@ internal sealed class ImageGarbageCollector(ICri cri, double highThreshold, doub
         return cri.RemoveImageAsync(image.Id, cancellationToken);
     }
 
-    private static double UsedShare(string place) => Linux.DiskSpace(place) is var (total, available) && total > 0 ? 1 - ((double)available / total) : 0;
+    private double UsedShare(string place) => SpaceOf(place) is var (total, available) && total > 0 ? 1 - ((double)available / total) : 0;
 
     private static bool IsKept(Cri.V1.Image image) =>
         image.Pinned || image.RepoTags.Concat(image.RepoDigests).Any(n => n.StartsWith(ImportedPrefix, StringComparison.Ordinal));

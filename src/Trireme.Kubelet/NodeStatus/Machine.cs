@@ -57,6 +57,8 @@ internal sealed class Machine(string rootDirectory)
     /// <summary>Size and free space where the kubelet keeps its files.</summary>
     public (long TotalBytes, long AvailableBytes) Disk => Linux.DiskSpace(rootDirectory);
 
+    public string RootDirectory => rootDirectory;
+
     /// <summary>Free space where the kubelet keeps its files, including what only root can use.</summary>
     public long FreeDiskBytes => new DriveInfo(rootDirectory).TotalFreeSpace;
 

@@ -26,10 +26,15 @@ internal sealed class DeletedLocalVolumes(
     private readonly Lock _lock = new();
     private Task _sweep = Task.CompletedTask;
 
+    // Erasing these would not relieve the disk, so they stay for their whole time.
+    private HashSet<string> _smallest = [];
+
     /// <summary>Measures a directory.</summary>
     public Func<string, long> SizeOf { get; init; } = _ => 0;
 
-    private long Bytes => Notes().Sum(RecordedSize);
+    public bool IsEmpty => Notes().Length == 0;
+
+    private long Bytes => Notes().Where(note => !_smallest.Contains(note.Name)).Sum(note => RecordedSize(note) ?? 0);
 
     private string Folder => directories.PathOf(".deleted");
 
@@ -50,10 +55,14 @@ internal sealed class DeletedLocalVolumes(
 
     public bool Contains(string name) => File.Exists(Path.Combine(Folder, name));
 
-    public Task<IReadOnlyList<string>> ListAsync(CancellationToken cancellationToken) =>
-        Task.FromResult<IReadOnlyList<string>>([
-            .. Notes().OrderBy(note => note.LastWriteTimeUtc).Select(note => note.Name),
+    public Task<IReadOnlyList<string>> ListAsync(CancellationToken cancellationToken)
+    {
+        var notes = Notes();
+        _smallest = notes.Length == 0 ? [] : FindSmallest(notes, directories.NegligibleBytes());
+        return Task.FromResult<IReadOnlyList<string>>([
+            .. notes.OrderBy(note => note.LastWriteTimeUtc).Select(note => note.Name),
         ]);
+    }
 
     // Under any name: an operator may have written a PersistentVolume for the directory.
     public async Task<PersistentVolume?> FindUserAsync(string name, CancellationToken cancellationToken)
@@ -63,9 +72,21 @@ internal sealed class DeletedLocalVolumes(
         return volumes.Items.Find(volume => volume.Spec?.Local?.Path == directories.PathOf(name));
     }
 
-    public async Task<bool> CanStayAsync(string name, CancellationToken cancellationToken) =>
-        Directory.Exists(directories.PathOf(name))
-        && await directories.CanKeepTrashAsync(IsRecent(name), cancellationToken);
+    public async Task<bool> CanStayAsync(string name, CancellationToken cancellationToken)
+    {
+        if (!Directory.Exists(directories.PathOf(name)))
+        {
+            return false;
+        }
+
+        if (_smallest.Contains(name) || await directories.CanKeepTrashAsync(IsRecent(name), cancellationToken))
+        {
+            return true;
+        }
+
+        logger.LogWarning("The deleted volume {Volume} leaves the trash early, because the disk is nearly full", name);
+        return false;
+    }
 
     public Task<ReclaimableSpace> MeasureAsync(CancellationToken cancellationToken) =>
         Task.FromResult(new ReclaimableSpace(Folder, Bytes));
@@ -101,8 +122,21 @@ internal sealed class DeletedLocalVolumes(
         logger.LogInformation("Erased the data of the deleted volume {Volume}", name);
     }
 
-    private static long RecordedSize(FileInfo note) =>
-        long.TryParse(KernelFile.Text(note.FullName), CultureInfo.InvariantCulture, out var bytes) ? bytes : 0;
+    private static long? RecordedSize(FileInfo note) =>
+        long.TryParse(KernelFile.Text(note.FullName), CultureInfo.InvariantCulture, out var bytes) ? bytes : null;
+
+    private static HashSet<string> FindSmallest(FileInfo[] notes, long room)
+    {
+        HashSet<string> smallest = [];
+        var sizes = notes.Select(note => (note.Name, Bytes: RecordedSize(note) ?? long.MaxValue));
+        foreach (var (name, bytes) in sizes.OrderBy(volume => volume.Bytes).TakeWhile(volume => volume.Bytes < room))
+        {
+            smallest.Add(name);
+            room -= bytes;
+        }
+
+        return smallest;
+    }
 
     private bool IsRecent(string name) =>
         time.GetUtcNow() - File.GetLastWriteTimeUtc(Path.Combine(Folder, name)) < s_recent;

@@ -16,6 +16,9 @@ internal sealed class LocalVolumeDirectories(string parent, DiskBudget budget)
     /// <inheritdoc cref="DiskBudget.SpareBytes"/>
     public long SpareBytes(DiskUse use) => budget.SpareBytes(use, EnsureParent());
 
+    /// <inheritdoc cref="DiskBudget.NegligibleBytes"/>
+    public long NegligibleBytes() => budget.NegligibleBytes(EnsureParent());
+
     /// <summary>What a use could take. If that is less than the size, the size does not fit.</summary>
     public async Task<long> ConfirmRoomAsync(DiskUse use, long bytes, CancellationToken cancellationToken) =>
         Math.Max(0, await budget.ConfirmRoomAsync(use, EnsureParent(), bytes, cancellationToken));

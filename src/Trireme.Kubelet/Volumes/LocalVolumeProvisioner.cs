@@ -114,7 +114,7 @@ internal sealed class LocalVolumeProvisioner
     // Between sweeps only the disk is looked at, and nothing while the trash is empty.
     private async Task SweepAsync(CancellationToken cancellationToken)
     {
-        if ((await _deleted.ListAsync(cancellationToken)).Count == 0)
+        if (_deleted.IsEmpty)
         {
             return;
         }

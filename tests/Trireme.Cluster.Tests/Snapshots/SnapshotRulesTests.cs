@@ -1,4 +1,6 @@
+using Microsoft.Extensions.Time.Testing;
 using Trireme.Cluster.Membership;
+using Trireme.Cluster.Reporting;
 using Trireme.Cluster.Snapshots;
 using Trireme.Cluster.Supervision.Backups;
 using Trireme.Storage;
@@ -33,6 +35,28 @@ public class SnapshotRulesTests
         Assert.False(retention.IsDue(s_now.AddHours(-5), s_now));
         Assert.True(retention.IsDue(s_now.AddHours(1), s_now));
         Assert.False((retention with { Interval = TimeSpan.Zero }).IsDue(null, s_now));
+    }
+
+    [Fact]
+    public void An_upgrade_does_not_take_the_proof_of_an_earlier_snapshot()
+    {
+        var last = new SnapshotRecord { Name = "", Taken = s_now.AddMinutes(-2), Machine = "", Place = "", DatabaseBytes = 1 };
+
+        Assert.True(UpgradeChecks.IsSaved(last with { Proved = s_now.AddMinutes(-1) }, s_now));
+        Assert.False(UpgradeChecks.IsSaved(last with { Proved = s_now.AddMinutes(-3) }, s_now));
+    }
+
+    [Fact]
+    public async Task The_files_of_long_work_do_not_look_abandoned()
+    {
+        using var machine = new TempDirectory();
+        var time = new FakeTimeProvider(s_now);
+        using var work = await SnapshotWork.BeginAsync(new(machine.Path), time, TestContext.Current.CancellationToken);
+        File.Create(work["saved"]).Dispose();
+
+        time.Advance(TimeSpan.FromHours(1));
+
+        Assert.InRange(File.GetLastWriteTimeUtc(work["saved"]), s_now.UtcDateTime.AddMinutes(55), s_now.UtcDateTime.AddHours(1));
     }
 
     [Fact]

@@ -6,6 +6,7 @@ using Trireme.Api;
 using Trireme.Cluster.Balancing;
 using Trireme.Cluster.Pki;
 using Trireme.Cluster.Snapshots;
+using Trireme.Storage;
 using Trireme.TestKit;
 using Trireme.TestKit.Engines;
 
@@ -144,6 +145,46 @@ public sealed class SnapshotTakerTests : IAsyncLifetime
         }
     }
 
+    [Fact]
+    public async Task A_test_restore_does_not_start_on_a_disk_that_it_would_fill()
+    {
+        using var locations = SnapshotLocations.Configured(Machine, null, TimeProvider.System);
+        using var disk = new SmallDisk("130m");
+        var taken = await TakeAsync(locations);
+        var key = RecoveryKey.Of(new PkiDirectory(Machine.Pki, TimeProvider.System, NullLogger.Instance));
+        var drill = new RestoreDrill(new(disk.Path), await TestEngines.GetAsync(), TimeProvider.System);
+        await using var snapshot = await taken.Target.OpenAsync(taken.Name, Token);
+
+        var refusal = await Assert.ThrowsAsync<SnapshotException>(() => drill.RunAsync(snapshot, key, Token));
+
+        Assert.Equal((true, false), (refusal.IsDiskFull, refusal.IsDamage));
+        Assert.EndsWith(
+            "a test restore: it needs 134 MiB free, and has 130",
+            refusal.Message,
+            StringComparison.Ordinal
+        );
+    }
+
+    [Fact]
+    public async Task A_snapshot_stops_before_it_fills_the_disk()
+    {
+        using var locations = SnapshotLocations.Configured(Machine, null, TimeProvider.System);
+        using var disk = new SmallDisk("140m");
+        await using var store = _etcd.OpenStore(TimeProvider.System);
+        for (var number = 0; number < 24; number++)
+        {
+            await store.CommitAsync(Transaction.Create($"/bulk/{number}", new byte[1 << 20]), Token);
+        }
+
+        using var work = await SnapshotWork.BeginAsync(new(disk.Path), TimeProvider.System, Token);
+        var refusal = await Assert.ThrowsAsync<SnapshotException>(() =>
+            Taker().TakeAsync(locations, "test", work, Token)
+        );
+
+        Assert.Contains("too full for a snapshot", refusal.Message, StringComparison.Ordinal);
+        Assert.Empty((await locations.ListAsync(Token)).Snapshots);
+    }
+
     public async ValueTask DisposeAsync()
     {
         await _etcd.DisposeAsync();
@@ -151,7 +192,9 @@ public sealed class SnapshotTakerTests : IAsyncLifetime
         _temporary.Dispose();
     }
 
-    private Task<TakenSnapshot> TakeAsync(SnapshotLocations locations)
+    private Task<TakenSnapshot> TakeAsync(SnapshotLocations locations) => Taker().TakeAsync(locations, "test", Token);
+
+    private SnapshotTaker Taker()
     {
         var config = new MachineConfig
         {
@@ -159,11 +202,7 @@ public sealed class SnapshotTakerTests : IAsyncLifetime
             AdvertiseAddress = _address,
             StandsBy = true,
         };
-        return new SnapshotTaker(Machine, config, TimeProvider.System, NullLogger.Instance, _ => { }).TakeAsync(
-            locations,
-            "test",
-            Token
-        );
+        return new SnapshotTaker(Machine, config, TimeProvider.System, NullLogger.Instance, _ => { });
     }
 
     private async Task RelaySlowlyAsync(TcpListener relay, CancellationToken stop)

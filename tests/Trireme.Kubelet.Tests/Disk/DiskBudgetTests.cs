@@ -35,6 +35,19 @@ public sealed class DiskBudgetTests : IDisposable
     }
 
     [Fact]
+    public void Copies_and_backups_do_not_write_into_the_space_of_scratch_files()
+    {
+        var budget = new DiskBudget(new() { NodeName = "a" })
+        {
+            SpaceOf = _ => (1000, 100),
+            SpaceWithoutScratchOf = _ => (1000, 300),
+        };
+        DiskUse[] uses = [DiskUse.ImageCopies, DiskUse.Backups, DiskUse.Trash, DiskUse.Workloads];
+
+        Assert.Equal([-100, -62, 150, 200], uses.Select(use => budget.SpareBytes(use, _directory.Path)));
+    }
+
+    [Fact]
     public async Task Earlier_uses_give_way_in_order_and_only_as_far_as_needed()
     {
         var (images, copies, trash) = (

@@ -26,7 +26,9 @@ public sealed class LocalVolumeProvisionerTests : IAsyncDisposable, IEventRecord
     private readonly PersistentVolumes _mounted;
     private CancellationTokenSource _stop = new();
     private Task _running = Task.CompletedTask;
+    private readonly Dictionary<string, long> _sizes = [];
     private long _free = 10L << 30;
+    private long _total;
 
     public LocalVolumeProvisionerTests() => _mounted = new PersistentVolumes(_api, new CheckpointStore(_directory["checkpoints"]));
 
@@ -174,6 +176,33 @@ public sealed class LocalVolumeProvisionerTests : IAsyncDisposable, IEventRecord
     }
 
     [Fact]
+    public async Task A_full_disk_spares_the_deleted_volumes_that_would_free_almost_nothing()
+    {
+        var (token, trash) = (TestContext.Current.CancellationToken, new TrashClient(_api));
+        _total = 20L << 30;
+        Start();
+        List<PersistentVolume> volumes = [];
+        foreach (var mebibytes in (long[])[8, 15, 1, 500])
+        {
+            var volume = await VolumeOfAsync(_api.Seed(Claim($"c{mebibytes}")));
+            _sizes[volume.Spec!.Local!.Path!] = mebibytes << 20;
+            await _api.DeleteAsync<PersistentVolumeClaim>("default", $"c{mebibytes}", null, token);
+            await ReleaseAsync(volume);
+            await FinalizeAsync(volume);
+            volumes.Add(volume);
+        }
+
+        await StopAsync();
+        _free = 0;
+        Start();
+
+        // A sweep takes the oldest first. Those that stay may have a thousandth of the disk together.
+        await Eventually.HoldsAsync(() => !Directory.Exists(volumes[^1].Spec!.Local!.Path), "the largest is gone");
+        Assert.Equal([true, false, true, false], volumes.Select(volume => Directory.Exists(volume.Spec!.Local!.Path)));
+        Assert.Equal(2, (await trash.ListVolumesAsync(token)).Count);
+    }
+
+    [Fact]
     public async Task A_volume_that_is_to_be_kept_is_kept()
     {
         Start();
@@ -304,8 +333,8 @@ public sealed class LocalVolumeProvisionerTests : IAsyncDisposable, IEventRecord
         _stop.Dispose();
         _stop = new CancellationTokenSource();
         var informers = new InformerFactory(_api, NullLoggerFactory.Instance, TimeProvider.System);
-        var directories = new LocalVolumeDirectories(Root, new(new() { NodeName = Node }) { SpaceOf = _ => (0, _free) });
-        var provisioner = new LocalVolumeProvisioner(Node, directories, _mounted, _api, informers, this, TimeProvider.System, NullLogger<LocalVolumeProvisioner>.Instance);
+        var directories = new LocalVolumeDirectories(Root, new(new() { NodeName = Node }) { SpaceOf = _ => (_total, _free) });
+        var provisioner = new LocalVolumeProvisioner(Node, directories, _mounted, _api, informers, this, TimeProvider.System, NullLogger<LocalVolumeProvisioner>.Instance, _sizes.GetValueOrDefault);
         _running = Task.WhenAll(informers.RunAsync(_stop.Token), provisioner.RunAsync(_stop.Token));
     }
 

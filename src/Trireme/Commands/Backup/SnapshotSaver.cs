@@ -66,6 +66,23 @@ internal static class SnapshotSaver
                 : Task.CompletedTask
         );
         var (proof, failure) = await TryProveAsync(directory, taken, request, isAtTarget, cancellationToken);
+        string? skippedProof = null;
+        if (failure is SnapshotException { IsDiskFull: true })
+        {
+            // The snapshot is still a backup, although the command fails.
+            skippedProof = $"{taken.Name} is saved, but got no test restore. {failure.Message}";
+            (proof, failure) = await TryProveAsync(
+                directory,
+                taken,
+                request with
+                {
+                    Proves = false,
+                },
+                isAtTarget,
+                cancellationToken
+            );
+        }
+
         if (isScheduled && failure is null && (proof is not null || isAtTarget))
         {
             TargetSnapshot? atTarget = isAtTarget
@@ -83,7 +100,7 @@ internal static class SnapshotSaver
             await PruneAsync(directory, config, SnapshotOptions.Absolute(place), dryRun: false, cancellationToken);
         }
 
-        if ((failure?.Message ?? taken.Warning) is { } problem)
+        if ((failure?.Message ?? taken.Warning ?? skippedProof) is { } problem)
         {
             throw new SnapshotException(problem, failure);
         }

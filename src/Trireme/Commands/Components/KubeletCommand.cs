@@ -60,6 +60,11 @@ internal static class KubeletCommand
         Description = "Directory of symlinks for log collectors; by default /var/log/containers, or 'container-logs' under a custom --root-dir",
     };
 
+    private static readonly Option<string[]> s_scratchFiles = new("--scratch-files")
+    {
+        Description = "Short-lived files for which no pod is evicted and no data is deleted, as DIRECTORY/PATTERN; repeatable",
+    };
+
     private static readonly Option<bool> s_nodeLogs = new("--enable-system-log-handler")
     {
         Description = "Serve /var/log and log queries at /logs/",
@@ -169,7 +174,7 @@ internal static class KubeletCommand
 
     public static Command Create() => new Command("kubelet", "Run the kubelet of a node")
     {
-        s_kubeconfigFlag, s_name, s_nodeIP, s_nodeLabels, s_taints, s_runtime, s_root, s_logDir, s_containerLogDir, s_nodeLogs,
+        s_kubeconfigFlag, s_name, s_nodeIP, s_nodeLabels, s_taints, s_runtime, s_root, s_logDir, s_containerLogDir, s_scratchFiles, s_nodeLogs,
         s_manifests, s_clusterDns, s_clusterDomain, s_resolvConf, s_tlsCert, s_tlsKey, s_clientCa, s_secretsKey, s_tokenKeys,
         s_providerConfig, s_providerDirectory,
         s_unsafeSysctls, s_seccompDefault, s_reserved, s_sandboxImage, s_imageMirror, s_podMaxPids, s_evictionHard, s_evictionSoft, s_evictionSoftGrace,
@@ -198,6 +203,7 @@ internal static class KubeletCommand
             AddressLeaseDirectory = machine is null ? null : Path.Combine(machine.CniState, CniConfig.Network),
             PodLogDirectory = parsed.GetValue(s_logDir) ?? (root == DefaultRoot ? "/var/log/pods" : Path.Combine(root, "logs")),
             ContainerLogDirectory = parsed.GetValue(s_containerLogDir) ?? (root == DefaultRoot ? "/var/log/containers" : Path.Combine(root, "container-logs")),
+            ScratchFiles = parsed.GetValue(s_scratchFiles) ?? [],
             ServesNodeLogs = parsed.GetValue(s_nodeLogs),
             ComponentLogDirectory = Environment.GetEnvironmentVariable(MachineComponents.LogDirectoryVariable),
             PodManifestPath = parsed.GetValue(s_manifests),
