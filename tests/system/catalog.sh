@@ -112,10 +112,10 @@ run_failover-stability() { summarized bench/failover stability --binary "$binary
 run_fencing-seeds() { "$system/fencing-seeds" "$binary" "$lab"; }
 run_firewall() { "$system/firewall-test" "$binary"; }
 run_gitops() { "$system/gitops-test" "$binary" "$lab"; }
-run_guests() { "$system/guests-test" "$binary" "$lab"; }
-run_guests-debian-13() { SUITE=trixie "$system/guests-test" "$binary" "$lab"; }
-run_guests-sides() { SIDES=1 SUITE=trixie "$system/guests-test" "$binary" "$lab"; }
-run_guests-upgrade() { old=$(binary_of e0803c72); PREVIOUS=$old "$system/guests-test" "$binary" "$lab" boot create shops upgrade power_cut; }
+run_guests() { test_guests 12; }
+run_guests-debian-13() { SUITE=trixie test_guests 13; }
+run_guests-sides() { SIDES=1 SUITE=trixie test_guests 13; }
+run_guests-upgrade() { old=$(binary_of e0803c72); PREVIOUS=$old test_guests 12 boot create shops upgrade power_cut; }
 run_import() { "$system/import-test" "$binary" "$(dirname "$(type -P kube-apiserver)")"; }
 run_large-store() { TRIREME=$binary "$system/large-store"; }
 run_notifications() { "$system/notifications-test" "$binary"; }
@@ -154,6 +154,17 @@ test_shard() {
   TRIREME_BINARY=$binary ./test --shard "$1" || code=$?
   [ ! -e $downtime ] || summarized awk -F ' [|] ' '{ print } $1 == "| power cut of the leading machine" {
     print "| Longest gap in API writes when the leading server loses power | " $2 " s |" }' $downtime
+  return $code
+}
+
+# test_guests DEBIAN-RELEASE [STEP...]: the summary has a row for each fault, with the longest gap of each client.
+test_guests() {
+  local code=0
+  "$system/guests-test" "$binary" "$lab" "${@:2}" 2>&1 | tee "$work/output" || code=$?
+  summarized awk -v release="$1" '$2 == "Hypervisor:" { factor = $6 + 0 }
+    NF == 2 && $1 ~ /^[0-9:]+$/ { step = $2; gaps = "" }
+    /[.]log: .* longest gap / { gaps = gaps " " $(NF - 1) " |" }
+    $1 == "cephfs.log:" { print "| `" step "`, Debian " release " | " factor " |" gaps }' "$work/output"
   return $code
 }
 
