@@ -112,10 +112,10 @@ run_failover-stability() { summarized bench/failover stability --binary "$binary
 run_fencing-seeds() { "$system/fencing-seeds" "$binary" "$lab"; }
 run_firewall() { "$system/firewall-test" "$binary"; }
 run_gitops() { "$system/gitops-test" "$binary" "$lab"; }
-run_guests() { test_guests 12; }
-run_guests-debian-13() { SUITE=trixie test_guests 13; }
-run_guests-sides() { SIDES=1 SUITE=trixie test_guests 13; }
-run_guests-upgrade() { old=$(binary_of e0803c72); PREVIOUS=$old test_guests 12 boot create shops upgrade power_cut; }
+run_guests() { test_guests 12 "$binary"; }
+run_guests-debian-13() { SUITE=trixie test_guests 13 "$binary"; }
+run_guests-sides() { SIDES=1 SUITE=trixie test_guests 13 "$binary"; }
+run_guests-upgrade() { old=$(binary_of e0803c72); PREVIOUS=$old test_guests 12 "$binary" boot create shops upgrade power_cut; }
 run_import() { "$system/import-test" "$binary" "$(dirname "$(type -P kube-apiserver)")"; }
 run_large-store() { TRIREME=$binary "$system/large-store"; }
 run_notifications() { "$system/notifications-test" "$binary"; }
@@ -157,10 +157,10 @@ test_shard() {
   return $code
 }
 
-# test_guests DEBIAN-RELEASE [STEP...]: the summary has a row for each fault, with the longest gap of each client.
+# test_guests DEBIAN-RELEASE BINARY [STEP...]: the summary has a row for each fault, with the longest gap of each client.
 test_guests() {
   local code=0
-  "$system/guests-test" "$binary" "$lab" "${@:2}" 2>&1 | tee "$work/output" || code=$?
+  "$system/guests-test" "$2" "$lab" "${@:3}" 2>&1 | tee "$work/output" || code=$?
   summarized awk -v release="$1" '$2 == "Hypervisor:" { factor = $6 + 0 }
     NF == 2 && $1 ~ /^[0-9:]+$/ { step = $2; gaps = "" }
     /[.]log: .* longest gap / { gaps = gaps " " $(NF - 1) " |" }
