@@ -7,6 +7,8 @@ namespace Trireme.Cluster;
 /// <content>What pods may take of the machine. A null setting stands for the default.</content>
 public sealed partial record MachineConfig
 {
+    internal const string DefaultEvictionDisk = "10%";
+
     private const int MaxPids = 1 << 22;
 
     /// <summary>Memory that pods cannot use, as a quantity.</summary>
@@ -50,6 +52,10 @@ public sealed partial record MachineConfig
     /// <summary>The PID limit of one pod. By default it leaves at least half to the other pods.</summary>
     public long PodPidLimit(MachineResources capacity) =>
         AmountOf(PodMaxPids) ?? Math.Clamp((capacity.Pids - Reserved(capacity).Pids) / 2, 256, 16384);
+
+    /// <summary>An eviction threshold, given as a quantity or as a percentage of a total.</summary>
+    internal static long ThresholdBytes(string threshold, long total) =>
+        PercentOf(threshold) is { } percent ? (long)(percent * total / 100) : new Quantity(threshold).LongValue;
 
     private static Setting[] ResourceSettings() =>
         [

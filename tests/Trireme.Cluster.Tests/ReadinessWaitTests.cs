@@ -109,6 +109,7 @@ public sealed class ReadinessWaitTests
             Program = TestPrograms.Program(31),
             Machines = [new("server-1", true, new() { Node = TestPrograms.Program(30) }) { Trouble = trouble }],
             Members = [],
+            Room = (new(1L << 40, 1L << 40, 0), 0),
             Now = DateTimeOffset.UnixEpoch,
         };
 

@@ -33,7 +33,7 @@ bench-storage      45 lab dotnet ceph-osd fio | Measures replicated volumes besi
 cluster-file       60 lab busybox curl minio ceph-osd mmdebstrap ssh openssl rpmbuild | A cluster with storage is rebuilt from its export, and two sides from a backup
 conformance       100 lab dotnet curl docker-registry skopeo ginkgo e2e.test $CONFORMANCE_IMAGES | Kubernetes' conformance suite passes
 disaster           60 lab curl helm python3 minio ceph-osd mmdebstrap ssh openssl rpmbuild | Databases survive a deletion, a bad change and a lost site
-disk-budget        20 lab curl docker-registry | A node that is full of old images still copies images, and provides and expands volumes
+disk-budget        25 lab curl docker-registry etcdctl | A nearly full node still copies images and provides volumes, and Trireme's own files evict no pod
 dns-compare        10 binary coredns dig kubectl | Cluster DNS and CoreDNS give the same answers
 failover           90 lab dotnet | Applications recover in the promised times from each fault of each kind of machine
 failover-full      45 lab dotnet ceph-osd | A node with 60 Deployments, or with 20 volumes, fails over in time and by priority

@@ -16,6 +16,8 @@ internal sealed class BackupTaker(BackupContext context, BackupRepository reposi
     // Bounds the time of a restore.
     private const int MaxLayers = 50;
 
+    private readonly Lazy<MachineConfig?> _config = new(() => MachineConfig.TryLoad(context.Machine));
+
     /// <summary>What must stay free in a directory target; null to choose by its file system.</summary>
     public long? ReservedBytes { get; init; }
 
@@ -236,15 +238,14 @@ internal sealed class BackupTaker(BackupContext context, BackupRepository reposi
     private string? FindShortage()
     {
         PrivateFile.CreateDirectory(repository.Place);
-        var drive = new DriveInfo(repository.Place);
-        var isDataDisk = FileStatus.Of(repository.Place)?.Device == FileStatus.Of(context.Machine.Root)?.Device;
+        var disk = DataDisk.Of(context.Machine, _config.Value, repository.Place);
         var reserved = ReservedBytes
             ?? (
-                isDataDisk
-                    ? (drive.TotalSize / 10) + Math.Min(drive.TotalSize / 16, 5L << 30)
-                    : Math.Min(drive.TotalSize / 20, 8L << 30)
+                disk.EvictionBytes > 0
+                    ? DiskReserves.Backups(disk.TotalBytes, disk.EvictionBytes)
+                    : Math.Min(disk.TotalBytes / 20, 8L << 30)
             );
-        return drive.AvailableFreeSpace < reserved
+        return disk.FreeBytes < reserved
             ? $"{repository.Place} is too full for volume backups, which leave {reserved >> 20} MiB free"
             : null;
     }

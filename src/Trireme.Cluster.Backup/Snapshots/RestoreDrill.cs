@@ -11,9 +11,6 @@ public sealed class RestoreDrill(MachineDirectory directory, EngineChoice engine
     // etcd preallocates two segments of its write-ahead log.
     private const long LogBytes = 128 << 20;
 
-    // With less, the kubelet looks for a pod that is filling the disk.
-    private const long MaxReservedBytes = 1L << 30;
-
     /// <summary>Runs it.</summary>
     /// <param name="snapshot">The snapshot from its beginning.</param>
     /// <param name="key">Opens it.</param>
@@ -23,9 +20,9 @@ public sealed class RestoreDrill(MachineDirectory directory, EngineChoice engine
     {
         var start = time.GetTimestamp();
         using var work = await SnapshotWork.BeginAsync(directory, time, cancellationToken);
-        var reserved = Math.Min(new DriveInfo(directory.Root).TotalSize / 20, MaxReservedBytes);
+        var disk = DataDisk.Of(directory, MachineConfig.TryLoad(directory));
         var (header, manifest) = await SnapshotArchive.OpenAsync(
-            snapshot, key, work["db"], cancellationToken, saved => work.RequireSpace((2 * saved.DatabaseLength) + LogBytes + reserved, "a test restore"));
+            snapshot, key, work["db"], cancellationToken, saved => work.RequireSpace(disk.NeededForScratch((2 * saved.DatabaseLength) + LogBytes), "a test restore"));
         var restored = await StoreRebuild.RunAsync(StoreRebuild.Find(engines), work["db"], work["etcd"], ("drill", new Uri("https://127.0.0.1:1")), Revision.None, time, cancellationToken);
         await using var store = await LoopbackStore.StartAsync(engines, work["store"], work["etcd"], alone: false, time, cancellationToken);
         var served = await store.Client.ContentsAsync(store.Endpoint, cancellationToken);

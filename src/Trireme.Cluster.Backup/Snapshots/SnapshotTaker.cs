@@ -5,6 +5,7 @@ using Trireme.Api;
 using Trireme.Cluster.Balancing;
 using Trireme.Cluster.Membership;
 using Trireme.Cluster.Pki;
+using Trireme.Component.Resources;
 using Trireme.Primitives;
 using Trireme.Storage;
 using Trireme.Storage.Etcd.Membership;
@@ -15,8 +16,6 @@ namespace Trireme.Cluster.Snapshots;
 /// <summary>Takes a snapshot of the store, with all that a bare machine needs to be this cluster again.</summary>
 public sealed class SnapshotTaker(MachineDirectory directory, MachineConfig config, TimeProvider time, ILogger logger, Action<string> say)
 {
-    private const long ReservedBytes = 128 << 20;
-
     // etcd answers pings while its disk hangs. Progress is reported every 16 MiB.
     private static readonly TimeSpan s_receiveTimeout = TimeSpan.FromMinutes(10);
 
@@ -95,7 +94,7 @@ public sealed class SnapshotTaker(MachineDirectory directory, MachineConfig conf
         }
 
         // This disk was not sized for snapshots, and etcd needs room on it to grow and to defragment.
-        if (new DriveInfo(directory.Root).AvailableFreeSpace < (2 * length) + ReservedBytes)
+        if (new DriveInfo(directory.Root).AvailableFreeSpace < (2 * length) + DiskReserves.MinimumBytes)
         {
             throw new SnapshotException($"{error}; and {fallback.Place} has too little free space to be used instead");
         }
@@ -139,7 +138,7 @@ public sealed class SnapshotTaker(MachineDirectory directory, MachineConfig conf
         void Report(long bytes, Action progress)
         {
             progress();
-            work.RequireSpace(ReservedBytes, "a snapshot");
+            work.RequireSpace(DiskReserves.MinimumBytes, "a snapshot");
             say(string.Create(CultureInfo.InvariantCulture, $"received {bytes >> 20} MiB from etcd"));
         }
 

@@ -48,12 +48,16 @@ internal sealed class StoreRoom(long quotaBytes, Func<IEtcdMembers> connect, Tim
 
     private long? _leadsSince;
     private long? _madeAt;
+    private IReadOnlyList<SkippedMember> _skipped = [];
     private long _leastInUse = long.MaxValue;
     private (long At, Revision Revision)? _mark;
     private (long At, long Tenths, string Text)? _contents;
 
     /// <summary>How long a member has led before its machine begins: the last leader's may still be at it, and has handed over for that very reason.</summary>
     internal TimeSpan Term { get; init; } = TimeSpan.FromMinutes(1);
+
+    /// <summary>Measures the disk of the member at a client URL; null if that is not possible.</summary>
+    public required Func<Uri, CancellationToken, Task<DataDisk?>> ReadDisk { get; init; }
 
     /// <summary>The quota, which a settings change may replace.</summary>
     public long QuotaBytes { get; set; } = quotaBytes;
@@ -162,7 +166,13 @@ internal sealed class StoreRoom(long quotaBytes, Func<IEtcdMembers> connect, Tim
             return $"{Describe(members, alarms)}; defragmentation is blocked: {reason}";
         }
 
-        if (time.GetElapsedTime(_leadsSince!.Value) < Term || (_madeAt is { } last && time.GetElapsedTime(last) < s_pause))
+        var isPausing = _madeAt is { } last && time.GetElapsedTime(last) < s_pause;
+        if (isPausing && _skipped.Count > 0)
+        {
+            return $"{Describe(members, alarms)}; {SkippedMember.Describe(_skipped)}";
+        }
+
+        if (time.GetElapsedTime(_leadsSince!.Value) < Term || isPausing)
         {
             return $"{Describe(members, alarms)}: {Remedy}, unless defragmentation frees space within {s_pause.TotalMinutes:0} minutes";
         }
@@ -170,7 +180,7 @@ internal sealed class StoreRoom(long quotaBytes, Func<IEtcdMembers> connect, Tim
         _madeAt = time.GetTimestamp();
         try
         {
-            await MakeAsync(client, _ => { }, cancellationToken);
+            _skipped = await MakeAsync(client, _ => { }, isAutomatic: true, cancellationToken);
         }
         catch (Exception e) when (e is StoreUnavailableException or MembershipException)
         {
@@ -180,16 +190,23 @@ internal sealed class StoreRoom(long quotaBytes, Func<IEtcdMembers> connect, Tim
         }
 
         (members, alarms) = await LookAsync(client, cancellationToken);
+        if (_skipped.Count > 0)
+        {
+            return $"{Describe(members, alarms)}; {SkippedMember.Describe(_skipped)}";
+        }
+
         return alarms.Count > 0 || Fullest(members) >= QuotaBytes * Warning ? $"{Describe(members, alarms)} after defragmentation: {Remedy}" : null;
     }
 
     /// <summary>Compacts if the store is full, defragments every member from which anything is to be gained, and ends the alarm.</summary>
     /// <param name="client">The store.</param>
     /// <param name="say">Told what happens.</param>
+    /// <param name="isAutomatic">Whether nobody has asked for it.</param>
     /// <param name="cancellationToken">Stops between two steps.</param>
+    /// <returns>The members that were left out for lack of disk space.</returns>
     /// <exception cref="StoreUnavailableException">A member stopped answering.</exception>
     /// <exception cref="PhaseException">A member's etcd is not sound enough for it; nothing was done.</exception>
-    public async Task MakeAsync(EtcdClusterClient client, Action<string> say, CancellationToken cancellationToken)
+    public async Task<IReadOnlyList<SkippedMember>> MakeAsync(EtcdClusterClient client, Action<string> say, bool isAutomatic, CancellationToken cancellationToken)
     {
         var (members, alarms) = await LookAsync(client, cancellationToken);
         if (WhyNot(members) is { } reason)
@@ -206,9 +223,24 @@ internal sealed class StoreRoom(long quotaBytes, Func<IEtcdMembers> connect, Tim
             await client.CompactAsync(revision, members.OrderByDescending(m => m.Status?.IsLeader).First().Url, cancellationToken);
         }
 
+        var space = new DefragmentationSpace(client, isFull, isAutomatic);
+        List<SkippedMember> skipped = [];
+
         // What compaction freed is counted as free only after the next write, and a full store has none: there all members have their turn.
         foreach (var member in members.Where(m => m.Status is { } status && (isFull || IsWorth(status, LittleGain))).OrderBy(m => m.Status!.IsLeader))
         {
+            var disk = await ReadDisk(member.Url, cancellationToken);
+            if (await space.CheckAsync(member.Name, member.Url, member.Status!.DbSizeInUseBytes, disk, cancellationToken) is { } skip)
+            {
+                skipped.Add(skip);
+                continue;
+            }
+
+            if (disk is null)
+            {
+                Say($"the free disk space of {member.Name} is not checked, because its supervisor does not report it");
+            }
+
             using var guarded = connect();
             await guarded.DefragmentAsync(member.Id.Value, cancellationToken);
             var after = await client.StatusAsync(member.Url, cancellationToken);
@@ -225,6 +257,8 @@ internal sealed class StoreRoom(long quotaBytes, Func<IEtcdMembers> connect, Tim
 
             Say("NOSPACE alarm cleared: writes are accepted again");
         }
+
+        return skipped;
 
         void Say(string text)
         {

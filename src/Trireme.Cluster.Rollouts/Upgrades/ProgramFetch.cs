@@ -15,6 +15,9 @@ internal sealed class ProgramFetch(ProgramShelf shelf, PkiDirectory pki, string 
     private static readonly TimeSpan s_connectPatience = TimeSpan.FromSeconds(3);
     private static readonly TimeSpan s_patience = TimeSpan.FromMinutes(2);
 
+    /// <summary>Learns the size before the download, and throws an <see cref="IOException"/> if it does not fit.</summary>
+    public Action<long> RequireSpace { get; init; } = _ => { };
+
     /// <summary>Asks one server after another.</summary>
     /// <returns>Why no server gave it; null when it is here.</returns>
     /// <exception cref="IOException">This machine's disk is full or broken.</exception>
@@ -42,6 +45,7 @@ internal sealed class ProgramFetch(ProgramShelf shelf, PkiDirectory pki, string 
                     continue;
                 }
 
+                RequireSpace(BinaryPrimitives.ReadInt64BigEndian(length));
                 await shelf.AddAsync(program, stream, either.Token);
             }
             catch (Exception e) when (e is SocketException or IOException { InnerException: SocketException } or EndOfStreamException or AuthenticationException or PhaseException

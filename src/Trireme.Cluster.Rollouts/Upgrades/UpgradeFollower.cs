@@ -16,7 +16,8 @@ internal interface IUpgradeHands
 {
     /// <summary>Fetches a program from a server.</summary>
     /// <returns>Why it did not come; null when it is here.</returns>
-    Task<string?> FetchAsync(ProgramHash program, CancellationToken cancellationToken);
+    /// <exception cref="IOException">The disk has too little room for that purpose.</exception>
+    Task<string?> FetchAsync(ProgramHash program, DownloadPurpose purpose, CancellationToken cancellationToken);
 
     /// <summary>Runs a change under the disruption lock, or not at all when the gate says to wait.</summary>
     Task GuardAsync(string cause, Func<CancellationToken, Task> change, CancellationToken cancellationToken);
@@ -152,7 +153,7 @@ internal sealed class UpgradeFollower(string machine, bool isServer, MachineProg
         {
             // The previous supervisor has downloaded them, unless it is too old to know of them.
             var start = time.GetTimestamp();
-            while (await DownloadAsync(archive, cancellationToken) is { } reason)
+            while (await DownloadAsync(archive, DownloadPurpose.Urgent, cancellationToken) is { } reason)
             {
                 if (time.GetElapsedTime(start) > s_enginesTimeout)
                 {
@@ -170,8 +171,8 @@ internal sealed class UpgradeFollower(string machine, bool isServer, MachineProg
         return await hands.RenewEnginesAsync(programs.Shelf.PathOf(archive), cancellationToken);
     }
 
-    private async Task<string?> DownloadAsync(ProgramHash file, CancellationToken cancellationToken) =>
-        programs.Shelf.Has(file) ? null : await hands.FetchAsync(file, cancellationToken);
+    private async Task<string?> DownloadAsync(ProgramHash file, DownloadPurpose purpose, CancellationToken cancellationToken) =>
+        programs.Shelf.Has(file) ? null : await hands.FetchAsync(file, purpose, cancellationToken);
 
     private async Task FollowAsync(UpgradeOrder order, CancellationToken cancellationToken)
     {
@@ -208,17 +209,20 @@ internal sealed class UpgradeFollower(string machine, bool isServer, MachineProg
         _holds = null;
         programs.Shelf.Keep([.. order.Target().Files, .. order.FormerTarget()?.Files ?? [], chosen.Main.Hash, chosen.Node.Hash, programs.This.Hash]);
 
-        // What runs now must be there too, and able to run alone: this machine may have to go back to it.
-        var own = await programs.Shelf.AddAsync(programs.File, cancellationToken);
-        foreach (var file in new[] { program, EnginesOf(order.Id) }.OfType<ProgramHash>())
+        var purpose = order.Program.Version < chosen.Main.Version ? DownloadPurpose.Urgent : DownloadPurpose.Upgrade;
+
+        // The downloads come first, because they check the disk space for all of it.
+        foreach (var file in new[] { program, EnginesOf(order.Id) }.OfType<ProgramHash>().Where(file => file != programs.This.Hash))
         {
-            if (await DownloadAsync(file, cancellationToken) is { } reason)
+            if (await DownloadAsync(file, purpose, cancellationToken) is { } reason)
             {
                 logger.LogWarning("Failed to download binary {Program} or its engines, will retry: {Reason}", order.Program.Describe(), reason);
                 return false;
             }
         }
 
+        // What runs now must be there too, and able to run alone: this machine may have to go back to it.
+        var own = await programs.Shelf.AddAsync(programs.File, cancellationToken);
         if ((await programs.Shelf.WhyNotAsync(program, time, cancellationToken) ?? await CheckBinary(programs.Shelf.PathOf(program), cancellationToken)) is { } why)
         {
             Refuse(order, why);
@@ -234,7 +238,14 @@ internal sealed class UpgradeFollower(string machine, bool isServer, MachineProg
         // Servers also keep the other architecture's files, for machines that join later. In a rollback no server may have them.
         foreach (var file in order.Target().Files.Where(_ => isServer))
         {
-            await DownloadAsync(file, cancellationToken);
+            try
+            {
+                await DownloadAsync(file, DownloadPurpose.ForOthers, cancellationToken);
+            }
+            catch (IOException error)
+            {
+                logger.LogWarning("This server does not keep {File} for other machines: {Reason}", file.Short, error.Message);
+            }
         }
 
         await Announce(order.Program, cancellationToken);

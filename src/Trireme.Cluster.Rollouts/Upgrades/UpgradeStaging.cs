@@ -8,8 +8,8 @@ namespace Trireme.Cluster.Upgrades;
 /// <remarks>It is in the data directory because /tmp is often small or mounted noexec.</remarks>
 public sealed class UpgradeStaging(MachineDirectory directory) : IDisposable
 {
-    // The copy, its unpacked files, and a reserve: etcd is usually on the same disk.
-    private const int SpacePerCompressedByte = 8;
+    // The copy and its unpacked files.
+    private const int SpacePerCompressedByte = 5;
 
     private string? _root;
 
@@ -18,8 +18,9 @@ public sealed class UpgradeStaging(MachineDirectory directory) : IDisposable
     /// <exception cref="PhaseException">It is damaged or modified, or there is no space for it.</exception>
     public async Task<string> UnpackAsync(ReleaseFile tarball, CancellationToken cancellationToken)
     {
-        var needed = new FileInfo(tarball.Path).Length * SpacePerCompressedByte;
-        if (new DriveInfo(directory.Root).AvailableFreeSpace < needed)
+        var disk = DataDisk.Of(directory, MachineConfig.TryLoad(directory));
+        var needed = disk.NeededForFiles(new FileInfo(tarball.Path).Length * SpacePerCompressedByte);
+        if (disk.FreeBytes < needed)
         {
             throw new PhaseException($"Unpacking {tarball.Name} needs {needed >> 20} MiB free in {directory.Root}");
         }

@@ -89,8 +89,14 @@ internal static class EtcdPhases
             {
                 using var client = EtcdMembers.CreateClient(context.Directory, KnownEndpoints.Load(context.Directory).Members(context.Config.AdvertiseAddress), context.Time);
                 await context.Readiness.ReadAsync(async stop => await client.MemberListAsync(linearizable: true, stop), cancellationToken);
-                await new StoreRoom(context.Config.EtcdQuotaBytes, ConnectGuarded, context.Time, context.Logger)
-                    .MakeAsync(client, text => context.Say($"[etcd-defragment] {text}"), cancellationToken);
+                using var machines = new Diagnostics.MachineClient(context.Directory, context.Time);
+                var disks = new Diagnostics.MemberDisks(context.Directory, () => context.Config, machines);
+                var skipped = await new StoreRoom(context.Config.EtcdQuotaBytes, ConnectGuarded, context.Time, context.Logger) { ReadDisk = disks.ReadAsync }
+                    .MakeAsync(client, text => context.Say($"[etcd-defragment] {text}"), isAutomatic: false, cancellationToken);
+                if (skipped.Count > 0)
+                {
+                    throw new PhaseException(SkippedMember.Describe(skipped));
+                }
             }
             catch (Exception e) when (e is Storage.StoreUnavailableException or Storage.Etcd.Membership.EtcdRefusedException or MembershipException)
             {

@@ -14,6 +14,7 @@ namespace Trireme.Cluster.Diagnostics;
 [JsonSerializable(typeof(ReportRequest))]
 [JsonSerializable(typeof(MachineReport))]
 [JsonSerializable(typeof(OwnSettings))]
+[JsonSerializable(typeof(DataDisk))]
 [JsonSerializable(typeof(CertificateFacts))]
 [JsonSerializable(typeof(CertificateInventory))]
 public sealed partial class DiagnosticsJson : JsonSerializerContext;

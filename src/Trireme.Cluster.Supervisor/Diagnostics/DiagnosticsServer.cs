@@ -30,6 +30,7 @@ internal sealed class DiagnosticsServer(
     public const string AlertsPath = "/alerts";
     public const string CertificatesPath = "/certificates";
     public const string SettingsPath = "/settings";
+    public const string EtcdDiskPath = "/etcd-disk";
 
     private const int FlushBytes = 32 << 10;
 
@@ -172,6 +173,10 @@ internal sealed class DiagnosticsServer(
                 break;
             case SettingsPath:
                 await JsonSerializer.SerializeAsync(response.Body, OwnSettings.Read(directory), json.OwnSettings, stop);
+                break;
+            case EtcdDiskPath:
+                var disk = MemberDisks.ReadOwn(directory, config);
+                await JsonSerializer.SerializeAsync(response.Body, disk, json.DataDisk, stop);
                 break;
             case "/metrics/targets" when config.IsServer:
                 response.ContentType = "application/json";

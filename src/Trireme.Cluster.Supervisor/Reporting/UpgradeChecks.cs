@@ -1,4 +1,3 @@
-using System.Globalization;
 using Trireme.Api.Volumes;
 using Trireme.Cluster.Membership;
 using Trireme.Cluster.Snapshots;
@@ -23,8 +22,8 @@ internal sealed record UpgradeCircumstances
 
     public SnapshotRecord? Snapshot { get; init; }
 
-    /// <summary>Free room where this machine keeps programs, and what a program takes, both in bytes.</summary>
-    public (long Free, long Program) Room { get; init; }
+    /// <summary>The disk where this machine keeps programs, and the bytes of those that it will install.</summary>
+    public required (DataDisk Disk, long Program) Room { get; init; }
 
     /// <summary>The rollouts that are in progress.</summary>
     public IReadOnlyList<Rollout> Rollouts { get; init; } = [];
@@ -67,7 +66,7 @@ internal static class UpgradeChecks
     private static IEnumerable<UpgradeCheck> Blockers(UpgradeCircumstances seen)
     {
         // A rollback must stay possible: the new version may be the cause of either.
-        var result = seen.Order?.FormerTarget()?.Includes(seen.Program.Hash) == true ? CheckResult.Noted : CheckResult.Refused;
+        var result = IsRollback(seen) ? CheckResult.Noted : CheckResult.Refused;
         foreach (var rollout in seen.Rollouts.Where(rollout => rollout.Kind != Rollout.Upgrade))
         {
             // The previous version may know nothing of reboots, and would leave a node cordoned.
@@ -174,13 +173,16 @@ internal static class UpgradeChecks
         ? new("snapshot", CheckResult.Passed, $"{seen.Snapshot!.Name} is recent and passed a test restore")
         : new("snapshot", CheckResult.Noted, seen.Members.Count == 0 ? "Trireme takes no snapshots of external etcd" : "a snapshot will be taken first and verified by a test restore");
 
+    private static bool IsRollback(UpgradeCircumstances seen) => seen.Order?.FormerTarget()?.Includes(seen.Program.Hash) == true;
+
     private static UpgradeCheck Room(UpgradeCircumstances seen)
     {
-        // The new program, what runs now, and as much again for everything else.
-        var needed = seen.Room.Program * 3;
-        return seen.Room.Free >= needed
+        // The files are stored for other machines, and installed. A rollback must work although the new version has filled the disk.
+        var (disk, bytes) = seen.Room;
+        var needed = IsRollback(seen) || bytes == 0 ? bytes : disk.NeededForFiles(2 * bytes);
+        return disk.FreeBytes >= needed
             ? new("room", CheckResult.Passed, "this machine has enough disk space; the others check before they upgrade")
-            : new("room", CheckResult.Refused, string.Create(CultureInfo.InvariantCulture, $"this machine has {seen.Room.Free >> 20} MiB of free disk space and needs {needed >> 20} MiB: free some space"));
+            : new("room", CheckResult.Refused, UpgradeSpace.DescribeShortage(disk, needed));
     }
 
     private static IEnumerable<UpgradeCheck> Witnesses(UpgradeCircumstances seen) => seen.Machines.Where(m => m is { IsWitness: true, Report: null }).Select(m => new UpgradeCheck(

@@ -46,7 +46,7 @@ public sealed class UpgradePlanReader(IApiClient client, MachineDirectory direct
                 Members = members,
                 Order = order,
                 Snapshot = await SnapshotRecord.ReadAsync(client, cancellationToken),
-                Room = (new DriveInfo(directory.Root).AvailableFreeSpace, bytes),
+                Room = (DataDisk.Of(directory, config), turns.Any(t => t.Machine == config.Name) ? bytes : 0),
                 Rollouts = rollouts.Queue,
                 IsPaused = status.Automation?.Paused is not null,
                 Routes = config.Runs(BuiltIn.Ingress) ? await UpgradeRouteChecks.ReadAsync(client, cancellationToken) : [],

@@ -387,7 +387,7 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
             // The flag replaces all of the kubelet's defaults.
             arguments.AddRange([
                 "--eviction-hard",
-                $"memory.available<{config.EvictionMemory ?? "100Mi"},nodefs.available<{config.EvictionDisk ?? "10%"},"
+                $"memory.available<{config.EvictionMemory ?? "100Mi"},nodefs.available<{config.EvictionDisk ?? MachineConfig.DefaultEvictionDisk},"
                     + $"imagefs.available<{config.EvictionDisk ?? "15%"},nodefs.inodesFree<5%,imagefs.inodesFree<5%,pid.available<100",
             ]);
         }

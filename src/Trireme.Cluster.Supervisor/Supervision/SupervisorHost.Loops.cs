@@ -17,10 +17,14 @@ public sealed partial class SupervisorHost
 {
     private readonly Dictionary<string, ApiClient> _clients = [];
 
-    private Task TendStoreAsync(CancellationToken cancellationToken)
+    private async Task TendStoreAsync(CancellationToken cancellationToken)
     {
-        var room = new StoreRoom(_config.EtcdQuotaBytes, () => ConnectGuarded("the etcd database is near its quota"), _time, _logger);
-        return WithEventsAsync(
+        using var machines = new Diagnostics.MachineClient(_directory, _time);
+        var room = new StoreRoom(_config.EtcdQuotaBytes, () => ConnectGuarded("the etcd database is near its quota"), _time, _logger)
+        {
+            ReadDisk = new Diagnostics.MemberDisks(_directory, () => _config, machines).ReadAsync,
+        };
+        await WithEventsAsync(
             (events, stop) => new StoreUpkeep(_directory, _endpoints, () => _config, room, events, _time, _logger) { Members = () => _members.Members }.RunAsync(stop),
             cancellationToken);
     }

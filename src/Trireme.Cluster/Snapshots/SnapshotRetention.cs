@@ -8,6 +8,8 @@ public sealed record SnapshotRetention(TimeSpan Interval, int Keep, TimeSpan Kee
 {
     public const int DefaultKeep = 28;
 
+    private const int MinKeepOnFullDisk = 3;
+
     /// <summary>Whether a target also keeps older backups by age. A count below the default is a limit that the user chose.</summary>
     public bool KeepsHistory => Keep >= DefaultKeep;
 
@@ -19,6 +21,12 @@ public sealed record SnapshotRetention(TimeSpan Interval, int Keep, TimeSpan Kee
         .. names.Where(n => SnapshotName.TimeOf(n) is not null).OrderByDescending(SnapshotName.TimeOf)
             .Where((name, index) => index > 0 && (index >= Keep || (KeepFor > TimeSpan.Zero && now - SnapshotName.TimeOf(name) > KeepFor))),
     ];
+
+    /// <summary>The snapshot that a new one replaces on a nearly full disk, so that their number stops growing; null for none.</summary>
+    public static string? FindReplaced(IReadOnlyCollection<(string Name, long Bytes)> snapshots, DataDisk disk) =>
+        snapshots.Count > MinKeepOnFullDisk && disk.IsCrowdedBy(snapshots.Sum(snapshot => snapshot.Bytes))
+            ? snapshots.MinBy(snapshot => SnapshotName.TimeOf(snapshot.Name)).Name
+            : null;
 
     /// <summary>Whether the next one is due.</summary>
     /// <param name="last">When the last one was taken; null when there is none.</param>

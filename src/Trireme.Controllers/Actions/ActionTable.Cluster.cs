@@ -36,7 +36,7 @@ public static partial class ActionTable
             },
             new("Defragment", "guides/etcd.md")
             {
-                Evidence = "Unused space in the database",
+                Evidence = "Unused space in the database, and disk space for its copy",
                 Check = "Member health",
                 WayBack = "Not needed",
                 Deadline = GateDeadline,

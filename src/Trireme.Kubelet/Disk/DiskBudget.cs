@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
+using Trireme.Component.Resources;
 using Trireme.Kubelet.Os;
 using Trireme.Primitives;
 
@@ -13,7 +14,6 @@ namespace Trireme.Kubelet.Disk;
 /// </remarks>
 internal sealed class DiskBudget(KubeletOptions options)
 {
-    private const long MaxMargin = 4L << 30;
     private const long MaxMarginOfCopies = 5L << 30;
 
     // Filled while the kubelet is wired, and only read afterwards.
@@ -37,7 +37,7 @@ internal sealed class DiskBudget(KubeletOptions options)
     }
 
     /// <summary>So little that freeing it is not worth the loss of data.</summary>
-    public long NegligibleBytes(string directory) => SpaceOf(directory).Total / 1000;
+    public long NegligibleBytes(string directory) => DiskReserves.Negligible(SpaceOf(directory).Total);
 
     /// <summary>An estimate of what a use could take after <see cref="MakeRoomAsync"/>.</summary>
     public async Task<long> ObtainableBytesAsync(DiskUse use, string directory, CancellationToken cancellationToken) =>
@@ -127,14 +127,11 @@ internal sealed class DiskBudget(KubeletOptions options)
     private long ReserveOf(DiskUse use, long total)
     {
         var eviction = options.Reserved(EvictionSignal.NodeFsAvailable, total);
-        var margin = Math.Min(total / 20, MaxMargin);
         return use switch
         {
             >= DiskUse.RotatedLogs => eviction,
-            DiskUse.Trash => eviction + margin,
-
-            // A backup that has filled its share must not push the trash out.
-            DiskUse.Backups => eviction + margin + (margin / 4),
+            DiskUse.Trash => DiskReserves.Trash(total, eviction),
+            DiskUse.Backups => DiskReserves.Backups(total, eviction),
             _ => HighestThreshold(total) + Math.Min(total / 20, MaxMarginOfCopies),
         };
     }

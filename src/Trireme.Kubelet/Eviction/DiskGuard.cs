@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Logging;
 using Trireme.Api.Models.Core.V1;
+using Trireme.Component.Resources;
 using Trireme.Kubelet.Cri;
 using Trireme.Primitives;
 
@@ -23,7 +24,6 @@ internal sealed class DiskGuard(
     /// <summary>With less than this free, etcd cannot create a segment of its write-ahead log.</summary>
     public const long FullBytes = 96 << 20;
 
-    private const long MaxCriticalBytes = 1 << 30;
     private static readonly TimeSpan s_shortestPause = TimeSpan.FromMilliseconds(200);
     private static readonly TimeSpan s_runtimeTimeout = TimeSpan.FromSeconds(5);
 
@@ -66,7 +66,7 @@ internal sealed class DiskGuard(
         // Free space includes the blocks that ext4 keeps for root: etcd can use them, and so can most containers.
         var disk = new DriveInfo(directory);
         var minimum = threshold.Value.Of(disk.TotalSize);
-        var critical = Math.Min(minimum / 2, MaxCriticalBytes);
+        var critical = DiskReserves.Critical(minimum);
         var free = disk.TotalFreeSpace;
         _highestFree = Math.Max(_highestFree, free);
         var isRunningOut = free < critical && free < _highestFree / 2;

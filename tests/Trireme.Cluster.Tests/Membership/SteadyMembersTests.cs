@@ -27,12 +27,10 @@ public sealed class SteadyMembersTests
     [Fact]
     public void Defragmentation_asks_etcd_only_if_a_member_is_unknown_or_short_of_room()
     {
-        var room = new StoreRoom(
-            100,
-            () => throw new NotSupportedException(),
-            TimeProvider.System,
-            NullLogger.Instance
-        );
+        var room = new StoreRoom(100, () => throw new NotSupportedException(), TimeProvider.System, NullLogger.Instance)
+        {
+            ReadDisk = (_, _) => throw new NotSupportedException(),
+        };
         var own = new Uri("https://192.0.2.1:2379");
 
         Assert.True(HasRoom(s_status with { DatabaseBytes = 79 }));

@@ -27,7 +27,7 @@ public sealed class StoreRoomTests
         await FillAsync(store, stop);
 
         // Every server's supervisor does this, and all but the leader's do nothing.
-        var room = new StoreRoom(Quota, TestGate.Guarded(options), TimeProvider.System, NullLogger.Instance) { Term = TimeSpan.Zero };
+        var room = new StoreRoom(Quota, TestGate.Guarded(options), TimeProvider.System, NullLogger.Instance) { Term = TimeSpan.Zero, ReadDisk = ReadEmptyDisk };
         await Eventually.HoldsAsync(
             async () =>
             {
@@ -56,7 +56,7 @@ public sealed class StoreRoomTests
         await using var store = new EtcdStore(options, TimeProvider.System);
         using var client = new EtcdClusterClient(options, TimeProvider.System);
         var time = new Microsoft.Extensions.Time.Testing.FakeTimeProvider();
-        var room = new StoreRoom(Quota, TestGate.Guarded(options), time, NullLogger.Instance);
+        var room = new StoreRoom(Quota, TestGate.Guarded(options), time, NullLogger.Instance) { ReadDisk = ReadEmptyDisk };
         await room.TendAsync(client, cluster.Endpoints[0], stop);
         for (var i = 0; i < 11; i++)
         {
@@ -93,7 +93,7 @@ public sealed class StoreRoomTests
         }
 
         // The file grows a moment after the writes.
-        var room = new StoreRoom(Quota, TestGate.Guarded(options), TimeProvider.System, NullLogger.Instance) { Term = TimeSpan.Zero };
+        var room = new StoreRoom(Quota, TestGate.Guarded(options), TimeProvider.System, NullLogger.Instance) { Term = TimeSpan.Zero, ReadDisk = ReadEmptyDisk };
         string? said = null;
         await Eventually.HoldsAsync(async () => (said = await room.TendAsync(client, cluster.Endpoints[0], stop)) is not null, "a warning");
         Assert.Contains("etcdQuota", said, StringComparison.Ordinal);
@@ -107,6 +107,8 @@ public sealed class StoreRoomTests
         Assert.Null(StoreRoom.WhyNot([("server-1", "3.5.30"), ("server-2", "3.6.1")]));
         Assert.Null(StoreRoom.WhyNot([("server-1", "3.4.23")]));
     }
+
+    internal static Task<DataDisk?> ReadEmptyDisk(Uri member, CancellationToken cancellationToken) => Task.FromResult<DataDisk?>(new(1L << 40, 1L << 40, 0));
 
     internal static async Task FillAsync(EtcdStore store, CancellationToken cancellationToken)
     {

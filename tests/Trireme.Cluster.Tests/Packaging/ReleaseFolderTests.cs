@@ -78,6 +78,27 @@ public sealed class ReleaseFolderTests : IDisposable
         Assert.Contains(error, refusal.Message, StringComparison.Ordinal);
     }
 
+    [Fact]
+    public async Task A_release_is_not_unpacked_into_the_space_below_the_eviction_threshold()
+    {
+        await MakeAsync(Ecdsa);
+        using var disk = new SmallDisk("500m");
+        var machine = new MachineDirectory(disk.Path);
+        var config = new MachineConfig
+        {
+            Name = "one",
+            AdvertiseAddress = System.Net.IPAddress.Loopback,
+            EvictionDisk = "500Mi",
+        };
+        File.WriteAllText(machine.Config, config.ToYaml());
+        using var staging = new UpgradeStaging(machine);
+        var tarball = Assert.Single(ReleaseFolder.Open(_folder[Tarball], []).Files);
+
+        var refusal = await Assert.ThrowsAsync<PhaseException>(() => staging.UnpackAsync(tarball, Token));
+
+        Assert.Contains("needs 500 MiB free", refusal.Message, StringComparison.Ordinal);
+    }
+
     private async Task<string> UnpackAsync(ReleaseKey[] keys)
     {
         using var staging = new UpgradeStaging(new MachineDirectory(_folder.Path));

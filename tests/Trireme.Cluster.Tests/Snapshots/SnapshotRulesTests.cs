@@ -25,6 +25,21 @@ public class SnapshotRulesTests
         Assert.Empty(Retention(keep: 1, keepFor: 1).Expired(["notes.txt", "0123-x.snapshot"], s_now));
     }
 
+    [Theory]
+    [InlineData(4, 100, 13, true)]
+    [InlineData(3, 100, 13, false)]
+    [InlineData(6, 100, 15, false)]
+    [InlineData(6, 10, 13, false)]
+    public void On_a_nearly_full_disk_a_new_one_replaces_the_oldest(int count, long mebibytesEach, long freeGibibytes, bool isReplaced)
+    {
+        List<string> names = [.. Enumerable.Range(0, count).Select(hours => SnapshotName.Of(Cluster, s_now.AddHours(-hours)))];
+        var disk = new DataDisk(100L << 30, freeGibibytes << 30, 10L << 30);
+
+        var replaced = SnapshotRetention.FindReplaced([.. names.Select(name => (name, mebibytesEach << 20))], disk);
+
+        Assert.Equal(isReplaced ? names[^1] : null, replaced);
+    }
+
     [Fact]
     public void One_is_due_when_there_is_none_or_the_last_is_old_or_from_the_future()
     {

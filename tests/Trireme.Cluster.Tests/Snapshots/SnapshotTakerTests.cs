@@ -159,7 +159,7 @@ public sealed class SnapshotTakerTests : IAsyncLifetime
 
         Assert.Equal((true, false), (refusal.IsDiskFull, refusal.IsDamage));
         Assert.EndsWith(
-            "a test restore: it needs 134 MiB free, and has 130",
+            "a test restore: it needs 256 MiB free, and has 130",
             refusal.Message,
             StringComparison.Ordinal
         );

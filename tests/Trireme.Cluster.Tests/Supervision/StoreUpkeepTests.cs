@@ -42,7 +42,7 @@ public sealed class StoreUpkeepTests : IEventRecorder
 
         var config = new MachineConfig { Name = "server-1", AdvertiseAddress = s_server, EtcdMember = "m0" };
         var time = new FakeTimeProvider(TimeProvider.System.GetUtcNow()); // deadlines of calls are points in true time
-        var room = new StoreRoom(StoreRoomTests.Quota, TestGate.Guarded(EtcdMembers.Options(directory, [url])), TimeProvider.System, NullLogger.Instance) { Term = TimeSpan.Zero };
+        var room = new StoreRoom(StoreRoomTests.Quota, TestGate.Guarded(EtcdMembers.Options(directory, [url])), TimeProvider.System, NullLogger.Instance) { Term = TimeSpan.Zero, ReadDisk = StoreRoomTests.ReadEmptyDisk };
         using var stop = new CancellationTokenSource();
         var upkeep = new StoreUpkeep(directory, new EndpointBook(directory, NullLogger.Instance), () => config, room, this, time, NullLogger.Instance).RunAsync(stop.Token);
         time.Advance(TimeSpan.FromSeconds(10));

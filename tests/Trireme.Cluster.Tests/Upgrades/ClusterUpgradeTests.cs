@@ -97,6 +97,39 @@ public sealed class ClusterUpgradeTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task A_machine_below_its_eviction_threshold_stops_an_upgrade_but_not_a_downgrade()
+    {
+        var worker = _cluster["worker-1"];
+        var before = worker.Programs.Choice.Chosen;
+        worker.HasRoomFor = _ => false;
+        await GiveAsync("exit 0 # new");
+        await RunAsync();
+        Assert.StartsWith("worker-1: this machine has 9216 MiB", Order.Reason, StringComparison.Ordinal);
+        Assert.All(_cluster.Values, m => Assert.Equal(before, m.Programs.Choice.Chosen));
+
+        worker.HasRoomFor = _ => true;
+        await GiveAsync("exit 0 # new");
+        await RunAsync();
+        worker.HasRoomFor = _ => false;
+        var older = new ProgramId(await Release.AddAsync(TestPrograms.Write(_temporary["older"], "exit 0 # older"), Token), TestPrograms.Version(39));
+        await new UpgradeOrders(_api).GiveAsync(new(older), Survey(), replace: false, Token);
+        await RunAsync();
+        Assert.Equal((UpgradeState.Done, older), (Order.State, worker.Programs.Choice.Chosen.Node));
+    }
+
+    [Fact]
+    public async Task A_server_without_room_for_another_architecture_still_upgrades()
+    {
+        var target = await GiveReleaseAsync("amd64", "arm64");
+        var (server, other) = (_cluster["server-2"], target.For("arm64")!.Hash);
+        server.HasRoomFor = file => file != other;
+        await RunAsync();
+
+        Assert.Equal(UpgradeState.Done, Order.State);
+        Assert.False(server.Programs.Shelf.Has(other));
+    }
+
+    [Fact]
     public async Task With_storage_on_one_machine_none_switches_to_a_version_without_it()
     {
         var ceph = new CephDirectory(new MachineDirectory(_temporary["worker-1"]));
@@ -177,7 +210,7 @@ public sealed class ClusterUpgradeTests : IAsyncDisposable
     {
         var target = await GiveReleaseAsync("amd64");
         var server = _cluster["server-2"];
-        await server.FetchAsync(target.Program.Hash, Token);
+        await server.FetchAsync(target.Program.Hash, DownloadPurpose.Upgrade, Token);
         server.Programs.Save(server.Programs.Choice.Try(new(target.Program, target.Program), Order.Id));
 
         await server.StepAsync();
@@ -273,6 +306,8 @@ public sealed class ClusterUpgradeTests : IAsyncDisposable
         /// <summary>What is wrong with the machine after a change.</summary>
         public string? Trouble { get; set; }
 
+        public Func<ProgramHash, bool> HasRoomFor { get; set; } = _ => true;
+
         public Task GuardAsync(string cause, Func<CancellationToken, Task> change, CancellationToken cancellationToken) => change(cancellationToken);
 
         public Task ResumeAsync(string cause, Func<CancellationToken, Task> change, CancellationToken cancellationToken) => change(cancellationToken);
@@ -301,7 +336,7 @@ public sealed class ClusterUpgradeTests : IAsyncDisposable
             }
         }
 
-        public async Task<string?> FetchAsync(ProgramHash program, CancellationToken cancellationToken)
+        public async Task<string?> FetchAsync(ProgramHash program, DownloadPurpose purpose, CancellationToken cancellationToken)
         {
             var source = _tests.Release;
             if (!source.Has(program))
@@ -309,6 +344,8 @@ public sealed class ClusterUpgradeTests : IAsyncDisposable
                 return "no server has it";
             }
 
+            var disk = new DataDisk(100L << 30, HasRoomFor(program) ? 50L << 30 : 9L << 30, 10L << 30);
+            UpgradeSpace.Require(disk, new FileInfo(source.PathOf(program)).Length, purpose);
             await Programs.Shelf.AddAsync(source.PathOf(program), cancellationToken);
             return null;
         }

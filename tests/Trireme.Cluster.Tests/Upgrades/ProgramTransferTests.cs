@@ -63,6 +63,20 @@ public sealed class ProgramTransferTests : IDisposable
     }
 
     [Fact]
+    public async Task A_machine_does_not_fetch_what_would_evict_its_pods()
+    {
+        var program = await _server.AddAsync(TestPrograms.Write(_temporary["program"]), Token);
+        await using var serving = await ServeAsync(_server, _pki);
+        var disk = new DataDisk(10L << 30, (1L << 30) + new FileInfo(_temporary["program"]).Length, 1L << 30);
+        var fetch = new ProgramFetch(_machine, _pki, ServerCertificates.KubeletClient, TimeProvider.System) { RequireSpace = bytes => UpgradeSpace.Require(disk, bytes, DownloadPurpose.Upgrade) };
+
+        var refusal = await Assert.ThrowsAsync<IOException>(() => fetch.RunAsync(program, [serving.Address], Token));
+
+        Assert.EndsWith("free some space", refusal.Message, StringComparison.Ordinal);
+        Assert.False(_machine.Has(program));
+    }
+
+    [Fact]
     public async Task A_program_that_cannot_run_is_told_from_one_that_can()
     {
         var broken = await _server.AddAsync(TestPrograms.Write(_temporary["program"], "echo 'no such library' >&2; exit 3"), Token);

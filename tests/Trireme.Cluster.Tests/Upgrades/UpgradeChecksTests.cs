@@ -86,6 +86,7 @@ public sealed class UpgradeChecksTests
                 Program = Build(target),
                 Machines = [new("worker", false, new ProgramReport { Node = Build(running) })],
                 Members = [],
+                Room = (new(1L << 40, 1L << 40, 0), 0),
                 Now = DateTimeOffset.UnixEpoch,
             }
         );
@@ -102,7 +103,7 @@ public sealed class UpgradeChecksTests
     [Theory]
     [InlineData(32, CheckResult.Refused)]
     [InlineData(30, CheckResult.Noted)]
-    public void A_ca_rotation_or_a_pause_stops_an_upgrade_but_not_a_rollback(int target, CheckResult result)
+    public void A_ca_rotation_a_pause_or_a_full_disk_stops_an_upgrade_but_not_a_rollback(int target, CheckResult result)
     {
         var checks = UpgradeChecks.Of(
             new()
@@ -116,6 +117,7 @@ public sealed class UpgradeChecksTests
                 },
                 Machines = [],
                 Members = [],
+                Room = (new(100L << 30, 10L << 30, 10L << 30), 100 << 20),
                 IsPaused = true,
                 Rollouts =
                 [
@@ -133,5 +135,9 @@ public sealed class UpgradeChecksTests
         Assert.Equal(result, checks.Single(check => check.Name == "ca-rotation").Result);
         Assert.Equal(result, checks.Single(check => check.Name == "automation").Result);
         Assert.Equal(result, checks.Single(check => check.Name == "rollout").Result);
+        Assert.Equal(
+            result == CheckResult.Refused,
+            checks.Single(check => check.Name == "room").Result == CheckResult.Refused
+        );
     }
 }

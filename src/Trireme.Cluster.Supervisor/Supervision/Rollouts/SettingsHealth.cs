@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
 using System.Text;
@@ -136,20 +135,17 @@ internal sealed class SettingsHealth(MachineDirectory directory, TimeProvider ti
     )
     {
         var reserved = config.Reserved(capacity);
-        var memory = reserved.MemoryBytes + Bytes(config.EvictionMemory ?? "100Mi", capacity.MemoryBytes);
+        var memory =
+            reserved.MemoryBytes + MachineConfig.ThresholdBytes(config.EvictionMemory ?? "100Mi", capacity.MemoryBytes);
         return key switch
         {
             "reservedMemory" or "evictionMemory" when memory >= capacity.MemoryBytes => "memory",
             "reservedCPU" when reserved.MilliCpu >= capacity.MilliCpu => "CPU",
             "reservedPIDs" when reserved.Pids >= capacity.Pids => "PIDs",
-            "evictionDisk" when Bytes(config.EvictionDisk ?? "0", diskBytes) > freeBytes => "disk space",
+            "evictionDisk" when MachineConfig.ThresholdBytes(config.EvictionDisk ?? "0", diskBytes) > freeBytes =>
+                "disk space",
             _ => null,
         };
-
-        static long Bytes(string threshold, long total) =>
-            threshold is [.. var percent, '%']
-                ? (long)(decimal.Parse(percent, CultureInfo.InvariantCulture) * total / 100)
-                : new Quantity(threshold).LongValue;
     }
 
     private static async Task<string?> GetAsync(int port, string path, CancellationToken cancellationToken)

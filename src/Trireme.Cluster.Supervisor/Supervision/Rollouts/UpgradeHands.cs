@@ -31,13 +31,15 @@ internal sealed class UpgradeHands(
 
     private bool _hasOtherEngines;
 
-    public Task<string?> FetchAsync(ProgramHash program, CancellationToken cancellationToken)
+    public Task<string?> FetchAsync(ProgramHash program, DownloadPurpose purpose, CancellationToken cancellationToken)
     {
         var current = config();
         var known = current.IsNode ? endpoints.Known.ApiServerAddresses().Select(a => a.Address) : endpoints.Known.EtcdServers.Select(e => IPAddress.Parse(new Uri(e).Host));
         var servers = known.Where(a => !a.Equals(current.VirtualIP) && !a.Equals(current.AdvertiseAddress));
         return new ProgramFetch(programs.Shelf, new PkiDirectory(directory.Pki, time, logger), current.IsNode ? ServerCertificates.KubeletClient : ServerCertificates.EtcdHealthcheckClient, time)
-            .RunAsync(program, servers.Select(a => new IPEndPoint(a, Ports.Programs)), cancellationToken);
+        {
+            RequireSpace = bytes => UpgradeSpace.Require(DataDisk.Of(directory, current), bytes, purpose),
+        }.RunAsync(program, servers.Select(a => new IPEndPoint(a, Ports.Programs)), cancellationToken);
     }
 
     public Task GuardAsync(string cause, Func<CancellationToken, Task> change, CancellationToken cancellationToken) =>

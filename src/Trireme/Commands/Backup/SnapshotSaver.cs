@@ -60,11 +60,8 @@ internal static class SnapshotSaver
 
         // Before the proof: one that cannot be proved counts as taken, or its successors would come every few minutes.
         await (isScheduled ? NoteAsync(context, taken, null, null, cancellationToken) : Task.CompletedTask);
-        await (
-            request.Prunes && request.To is null
-                ? PruneLocalAsync(directory, config, dryRun: false, cancellationToken)
-                : Task.CompletedTask
-        );
+        var prunesLocal = request.Prunes && request.To is null;
+        var expired = prunesLocal ? await PruneLocalAsync(directory, config, dryRun: false, cancellationToken) : 0;
         var (proof, failure) = await TryProveAsync(directory, taken, request, isAtTarget, cancellationToken);
         string? skippedProof = null;
         if (failure is SnapshotException { IsDiskFull: true })
@@ -81,6 +78,12 @@ internal static class SnapshotSaver
                 isAtTarget,
                 cancellationToken
             );
+        }
+
+        // After the proof, so that a damaged snapshot replaces no good one.
+        if (prunesLocal && !isAtTarget && expired == 0 && failure is null)
+        {
+            await ReplaceOldestAsync(directory, config, taken.Target, cancellationToken);
         }
 
         if (isScheduled && failure is null && (proof is not null || isAtTarget))
@@ -107,7 +110,8 @@ internal static class SnapshotSaver
     }
 
     /// <summary>The data directory keeps no history, because its disk was not sized for one.</summary>
-    public static async Task PruneLocalAsync(
+    /// <returns>How many have expired.</returns>
+    public static async Task<int> PruneLocalAsync(
         MachineDirectory directory,
         MachineConfig config,
         bool dryRun,
@@ -116,18 +120,19 @@ internal static class SnapshotSaver
     {
         if (config.SnapshotTarget?.TrimEnd('/') == directory.Snapshots)
         {
-            return;
+            return 0;
         }
 
         using var target = SnapshotTargets.Open(directory, null, TimeProvider.System);
-        var own = (await target.ListAsync(cancellationToken))
-            .Select(file => file.Name)
-            .Where(name => SnapshotName.IsOf(name, SnapshotOptions.SiteOf(directory)!));
-        foreach (var name in config.SnapshotRetention.Expired(own, MachineClock.Time.GetUtcNow()))
+        var own = await ListOwnAsync(directory, target, cancellationToken);
+        var expired = config.SnapshotRetention.Expired(own.Select(file => file.Name), MachineClock.Time.GetUtcNow());
+        foreach (var name in expired)
         {
             await (dryRun ? Task.CompletedTask : target.DeleteAsync(name, cancellationToken));
             Console.WriteLine($"{(dryRun ? "Would remove" : "Removed")} {name}");
         }
+
+        return expired.Count;
     }
 
     /// <summary>Deletes the expired snapshots of a place, with their sets.</summary>
@@ -152,6 +157,32 @@ internal static class SnapshotSaver
             IsDryRun = dryRun,
         }.PruneSetsAsync(cancellationToken);
     }
+
+    private static async Task ReplaceOldestAsync(
+        MachineDirectory directory,
+        MachineConfig config,
+        ISnapshotTarget local,
+        CancellationToken cancellationToken
+    )
+    {
+        var own = await ListOwnAsync(directory, local, cancellationToken);
+        if (SnapshotRetention.FindReplaced(own, DataDisk.Of(directory, config, local.Place)) is { } oldest)
+        {
+            await local.DeleteAsync(oldest, cancellationToken);
+            Console.WriteLine($"Removed {oldest} early, because the disk is nearly full");
+        }
+    }
+
+    private static async Task<List<(string Name, long Bytes)>> ListOwnAsync(
+        MachineDirectory directory,
+        ISnapshotTarget target,
+        CancellationToken cancellationToken
+    ) =>
+        [
+            .. (await target.ListAsync(cancellationToken))
+                .Where(file => SnapshotName.IsOf(file.Name, SnapshotOptions.SiteOf(directory)!))
+                .Select(file => (file.Name, file.Bytes)),
+        ];
 
     private static async Task CheckTargetAsync(BackupServer server, CancellationToken cancellationToken)
     {
