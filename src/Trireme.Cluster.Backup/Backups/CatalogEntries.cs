@@ -59,14 +59,11 @@ internal sealed class CatalogEntries : IEnumerable<CatalogEntry>
     /// <remarks>A node chooses the stamps, and could make them collide in a hash table.</remarks>
     public Func<UInt128, int> IndexByStamp()
     {
-        var (stamps, indexes) = (new UInt128[Count], new int[Count]);
-        for (var index = 0; index < Count; index++)
-        {
-            (stamps[index], indexes[index]) = (this[index].Stamp, index);
-        }
-
-        Array.Sort(stamps, indexes);
-        return stamp => stamps.AsSpan().BinarySearch(stamp) is >= 0 and var found ? indexes[found] : -1;
+        // Each pass of a backup calls this, so it does not copy the stamps.
+        var indexes = Enumerable.Range(0, Count).ToArray();
+        Array.Sort(indexes, (left, right) => this[left].Stamp.CompareTo(this[right].Stamp));
+        return stamp =>
+            indexes.AsSpan().BinarySearch(new WantedStamp(this, stamp)) is >= 0 and var found ? indexes[found] : -1;
     }
 
     public IEnumerator<CatalogEntry> GetEnumerator()
@@ -78,4 +75,9 @@ internal sealed class CatalogEntries : IEnumerable<CatalogEntry>
     }
 
     IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
+
+    private readonly struct WantedStamp(CatalogEntries entries, UInt128 stamp) : IComparable<int>
+    {
+        public int CompareTo(int other) => stamp.CompareTo(entries[other].Stamp);
+    }
 }

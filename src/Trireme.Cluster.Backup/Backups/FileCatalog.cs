@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using System.Collections;
+using System.IO.Pipelines;
 using System.Runtime.CompilerServices;
 using Trireme.Component.Files;
 
@@ -41,13 +42,15 @@ internal sealed class FileCatalog(ChunkStore chunks)
         var catalog = new FileCatalog(chunks);
         if (manifest is { Layers: [var data, var listing] })
         {
-            using var stream = new MemoryStream();
+            // A MemoryStream would leave three times the catalog on the large object heap as it grows.
+            var pipe = new Pipe(new(pauseWriterThreshold: 0));
+            await using var stream = new BufferedStream(pipe.Reader.AsStream());
             await foreach (var block in chunks.ReadAsync(listing, cancellationToken))
             {
-                await stream.WriteAsync(block, cancellationToken);
+                await pipe.Writer.WriteAsync(block, cancellationToken);
             }
 
-            stream.Position = 0;
+            await pipe.Writer.CompleteAsync();
             catalog.Read(stream, await chunks.ReadIndexAsync(data, cancellationToken));
         }
 
@@ -199,11 +202,10 @@ internal sealed class FileCatalog(ChunkStore chunks)
         }
 
         data.ForEach(chunk => _pieces.Add(new(chunk, End, reader.ReadInt32())));
-        for (var previousEnd = 0L; stream.Position < stream.Length; )
+        for (var previousEnd = 0L; reader.ReadBytes(StampLength) is [_, ..] stamp; )
         {
-            var stamp = BinaryPrimitives.ReadUInt128LittleEndian(reader.ReadBytes(StampLength));
             var entry = new CatalogEntry(
-                stamp,
+                BinaryPrimitives.ReadUInt128LittleEndian(stamp),
                 reader.ReadBoolean(),
                 previousEnd + reader.Read7BitEncodedInt64(),
                 reader.Read7BitEncodedInt64()
