@@ -23,9 +23,10 @@ public sealed record SnapshotRetention(TimeSpan Interval, int Keep, TimeSpan Kee
     ];
 
     /// <summary>The snapshot that a new one replaces on a nearly full disk, so that their number stops growing; null for none.</summary>
-    public static string? FindReplaced(IReadOnlyCollection<(string Name, long Bytes)> snapshots, DataDisk disk) =>
+    /// <remarks>After the clock was set back, the new one has the oldest name.</remarks>
+    public static string? FindReplaced(IReadOnlyCollection<(string Name, long Bytes)> snapshots, string added, DataDisk disk) =>
         snapshots.Count > MinKeepOnFullDisk && disk.IsCrowdedBy(snapshots.Sum(snapshot => snapshot.Bytes))
-            ? snapshots.MinBy(snapshot => SnapshotName.TimeOf(snapshot.Name)).Name
+            ? snapshots.Where(snapshot => snapshot.Name != added).MinBy(snapshot => SnapshotName.TimeOf(snapshot.Name)).Name
             : null;
 
     /// <summary>Whether the next one is due.</summary>

@@ -35,9 +35,10 @@ public class SnapshotRulesTests
         List<string> names = [.. Enumerable.Range(0, count).Select(hours => SnapshotName.Of(Cluster, s_now.AddHours(-hours)))];
         var disk = new DataDisk(100L << 30, freeGibibytes << 30, 10L << 30);
 
-        var replaced = SnapshotRetention.FindReplaced([.. names.Select(name => (name, mebibytesEach << 20))], disk);
+        List<(string, long)> stored = [.. names.Select(name => (name, mebibytesEach << 20))];
 
-        Assert.Equal(isReplaced ? names[^1] : null, replaced);
+        Assert.Equal(isReplaced ? names[^1] : null, SnapshotRetention.FindReplaced(stored, names[0], disk));
+        Assert.Equal(isReplaced ? names[^2] : null, SnapshotRetention.FindReplaced(stored, names[^1], disk));
     }
 
     [Fact]

@@ -83,7 +83,7 @@ internal static class SnapshotSaver
         // After the proof, so that a damaged snapshot replaces no good one.
         if (prunesLocal && !isAtTarget && expired == 0 && failure is null)
         {
-            await ReplaceOldestAsync(directory, config, taken.Target, cancellationToken);
+            await ReplaceOldestAsync(directory, config, taken, cancellationToken);
         }
 
         if (isScheduled && failure is null && (proof is not null || isAtTarget))
@@ -161,14 +161,15 @@ internal static class SnapshotSaver
     private static async Task ReplaceOldestAsync(
         MachineDirectory directory,
         MachineConfig config,
-        ISnapshotTarget local,
+        TakenSnapshot taken,
         CancellationToken cancellationToken
     )
     {
-        var own = await ListOwnAsync(directory, local, cancellationToken);
-        if (SnapshotRetention.FindReplaced(own, DataDisk.Of(directory, config, local.Place)) is { } oldest)
+        var own = await ListOwnAsync(directory, taken.Target, cancellationToken);
+        var disk = DataDisk.Of(directory, config, taken.Target.Place);
+        if (SnapshotRetention.FindReplaced(own, taken.Name, disk) is { } oldest)
         {
-            await local.DeleteAsync(oldest, cancellationToken);
+            await taken.Target.DeleteAsync(oldest, cancellationToken);
             Console.WriteLine($"Removed {oldest} early, because the disk is nearly full");
         }
     }
