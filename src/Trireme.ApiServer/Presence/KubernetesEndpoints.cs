@@ -47,9 +47,12 @@ internal sealed class KubernetesEndpoints(Loopback loopback, IResourceReader rea
     /// <summary>Takes a server that stops out of both objects, unless nobody would be left: an empty list helps no client.</summary>
     public async Task RemoveAsync(ServerAddress self, IReadOnlyList<ServerAddress> others, CancellationToken cancellationToken)
     {
-        if (others.Count > 0)
+        // This server has no next round, so it must not lose the write to a cache that lags.
+        List<string> addresses = [.. others.Select(o => o.Address.ToString()).Distinct().Order(StringComparer.Ordinal)];
+        if (addresses.Count > 0)
         {
-            await WriteAsync([.. others.Select(o => o.Address.ToString()).Distinct().Order(StringComparer.Ordinal)], self.Port, cancellationToken);
+            await WriteAsync(await loopback.FindAsync<Endpoints>(Namespace, Name, cancellationToken), e => Fill(e, addresses, self.Port), cancellationToken);
+            await WriteAsync(await loopback.FindAsync<EndpointSlice>(Namespace, Name, cancellationToken), s => Fill(s, addresses, self.Port), cancellationToken);
         }
     }
 

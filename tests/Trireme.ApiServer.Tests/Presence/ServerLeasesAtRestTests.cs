@@ -98,6 +98,20 @@ public sealed class ServerLeasesAtRestTests : IAsyncDisposable
         await RunAsync(seconds: 4, () => Assert.Equal(3, Listed().Count));
     }
 
+    [Fact]
+    public async Task A_server_whose_cache_lags_still_leaves_the_endpoints_when_it_stops()
+    {
+        await SettleAsync();
+        await using var lagging = new RegistryHarness();
+        await lagging.WithNamespaceAsync();
+        var endpoints = new KubernetesEndpoints(Connect(), lagging.Registry, _time);
+
+        await endpoints.RemoveAsync(_servers[0], _servers[1..], CancellationToken.None);
+
+        await _api.Registry.WaitUntilCurrentAsync("", "endpoints", CancellationToken.None);
+        Assert.Equal(["192.0.2.2", "192.0.2.3"], Listed());
+    }
+
     private async Task SettleAsync()
     {
         await _api.WithNamespaceAsync();
