@@ -373,6 +373,15 @@ public static partial class ActionTable
                 StopsInPause = false,
                 OptOut = "`snapshotInterval: 0`",
             },
+            new("Delete the oldest local snapshot early", "guides/resources.md#snapshots-defragmentation-and-upgrades")
+            {
+                Evidence = "The data disk is nearly full, and holds over three snapshots",
+                Check = "The new snapshot is read back before the deletion",
+                WayBack = "None; the three newest stay",
+                Deadline = NoWait,
+                StopsInPause = false,
+                OptOut = "A `snapshotTarget`",
+            },
             new("Delete unused images, image copies and rotated logs", "guides/resources.md#the-disk-budget")
             {
                 Evidence = "Something more important needs their disk space; logs go only if that prevents an eviction",

@@ -18,6 +18,9 @@ internal sealed record SnapshotRequest(string? To, string Reason)
     /// <summary>At the cluster's target, this also makes it a backup with the volumes' last copies.</summary>
     public bool Prunes { get; init; }
 
+    /// <summary>Whether older snapshots in the data directory may be deleted for it.</summary>
+    public bool PrunesLocal => Prunes && To is null;
+
     /// <summary>Writes its set, wherever it goes.</summary>
     public SetWriter? Writer { get; init; }
 }
@@ -60,8 +63,9 @@ internal static class SnapshotSaver
 
         // Before the proof: one that cannot be proved counts as taken, or its successors would come every few minutes.
         await (isScheduled ? NoteAsync(context, taken, null, null, cancellationToken) : Task.CompletedTask);
-        var prunesLocal = request.Prunes && request.To is null;
-        var expired = prunesLocal ? await PruneLocalAsync(directory, config, dryRun: false, cancellationToken) : 0;
+        var expired = request.PrunesLocal
+            ? await PruneLocalAsync(directory, config, dryRun: false, cancellationToken)
+            : 0;
         var (proof, failure) = await TryProveAsync(directory, taken, request, isAtTarget, cancellationToken);
         string? skippedProof = null;
         if (failure is SnapshotException { IsDiskFull: true })
@@ -80,8 +84,8 @@ internal static class SnapshotSaver
             );
         }
 
-        // After the proof, so that a damaged snapshot replaces no good one.
-        if (prunesLocal && !isAtTarget && expired == 0 && failure is null)
+        // It has been restored or read back by now, so a damaged snapshot replaces no good one.
+        if (request.PrunesLocal && !isAtTarget && expired == 0 && failure is null)
         {
             await ReplaceOldestAsync(directory, config, taken, cancellationToken);
         }
@@ -224,9 +228,9 @@ internal static class SnapshotSaver
             }
 
             // The schedule downloads only within its allowance. A bucket checks each upload against its checksum.
-            var isWorthReading =
-                isAtTarget
-                && !(request.Reason == "schedule" && SnapshotTargets.IsRemote(taken.Target.Place) && taken.Bytes > 0);
+            var isCheckedUpload =
+                request.Reason == "schedule" && SnapshotTargets.IsRemote(taken.Target.Place) && taken.Bytes > 0;
+            var isWorthReading = isAtTarget ? !isCheckedUpload : request.PrunesLocal;
             await (
                 isWorthReading
                     ? SnapshotCommand.ReadBackAsync(taken.Target, taken.Name, key, cancellationToken)
