@@ -81,6 +81,17 @@ class Ledger:
     def due(self, item: str) -> float:
         return self.first_done[item] if is_tick(item) else int(item.split("-")[0]) / 1000
 
+    def repeats(self) -> list[float]:
+        """For each extra copy, the time of the copy before it: what happened to that one caused the repeat."""
+        times: list[float] = []
+        last_event = self.events[-1]
+        for item, copies in self.copies.items():
+            if copies > 1:
+                repeated_again = [entry.time for entry in self.of_kind("done") if entry.item == item][1:-1]
+                times += [self.due(item)] * (copies - 1 - len(repeated_again))
+                times += [time if time < last_event.end else last_event.start for time in repeated_again]
+        return times
+
     def attempts_by_client(self, event: Event) -> list[list[Entry]]:
         """Leaves out the faulty node, and what a client tried while its own node was still starting."""
         clients: defaultdict[str, list[Entry]] = defaultdict(list)
@@ -112,7 +123,7 @@ class Ledger:
         return Counts(
             acknowledged=len(acknowledged),
             lost=sum(item not in self.copies for item in acknowledged),
-            repeated=sum(copies - 1 for item, copies in self.copies.items() if copies > 1 and self.due(item) in event),
+            repeated=sum(time in event for time in self.repeats()),
             failed=sum(entry.kind == "failed" for entry in attempts),
             gap=max(self.submission_gap(event), self.delivery_gap(event, of_ticks=False)),
             beat_gap=self.delivery_gap(event, of_ticks=True),

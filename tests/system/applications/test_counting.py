@@ -37,6 +37,11 @@ class CountingTests(unittest.TestCase):
         counts = count("35 a/1 done 15000-steady/1", *["12 webhook done beat-x"] * 2, stored="15000-x 15000-x")
         self.assertEqual((3, 18), (counts.repeated, counts.beat_gap))
 
+    def test_a_repeat_that_is_repeated_counts_for_the_event_that_hit_it(self) -> None:
+        for times, repeated in [((5, 15, 35), 1), ((5, 8, 15), 0), ((12, 35, 38), 2)]:
+            with self.subTest(times):
+                self.assertEqual(repeated, count(*(f"{time} a/1 done {times[0]}000-x" for time in times)).repeated)
+
     def test_one_hung_client_is_a_gap(self) -> None:
         self.assertEqual(16, count(*served("a/1", range(15))).gap)
 
