@@ -106,6 +106,8 @@ spec:
             - {name: ELIXIR_ERL_OPTIONS, value: +fnu}
           resources: {requests: {cpu: 200m, memory: 256Mi}}
           lifecycle: {preStop: {exec: {command: [rabbitmqctl, stop_app]}}}
+          # Debian 12's version can hang while it rejoins its peers, and still answers pings: rabbitmq/rabbitmq-server#6034.
+          startupProbe: {tcpSocket: {port: 5672}, periodSeconds: 5, failureThreshold: 18, terminationGracePeriodSeconds: 5}
           readinessProbe: {tcpSocket: {port: 5672}, initialDelaySeconds: 10, periodSeconds: 5}
           livenessProbe:
             exec: {command: [rabbitmq-diagnostics, -q, ping]}
