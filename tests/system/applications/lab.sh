@@ -2,7 +2,7 @@
 # of the files that ledger.py describes.
 # shellcheck shell=bash disable=SC2154
 examples=$checkout/examples/applications
-partition_seconds=40 power_cut_seconds=60 wait_interval=2 observers=()
+partition_seconds=40 wait_interval=2 observers=()
 
 # describe_application sets:
 #   images            besides that of the clients
@@ -10,12 +10,15 @@ partition_seconds=40 power_cut_seconds=60 wait_interval=2 observers=()
 #   workload          what a rollout restarts
 #   singleton         the command line of a process that must not run twice
 #   delivery_seconds  how long after the last event an item may still arrive
+#   power_cut_seconds
 describe_application() {
-  images=("$application") storage=() workload=statefulset singleton='' delivery_seconds=10
+  images=("$application") storage=() workload=statefulset singleton='' delivery_seconds=10 power_cut_seconds=60
   case $application in
     celery) images=(redis) workload=deployment singleton='python3 -m celery -A tasks beat' delivery_seconds=90 ;;
     mosquitto) storage=(--storage) workload=deployment singleton='mosquitto -c' ;;
-    rabbitmq | nats) delivery_seconds=60 ;;
+    # Erlang gives a silent peer up after 60 to 75 s, and that stall must end within the event.
+    rabbitmq) delivery_seconds=60 power_cut_seconds=80 ;;
+    nats) delivery_seconds=60 ;;
     galera) images=(mariadb) ;;
     wordpress) images+=(mariadb) storage=(--storage) workload=deployment ;;
   esac
@@ -30,10 +33,25 @@ critical_pod() {
   case $application in
     celery) first_pod beat ;;
     redis | nats) ask_client leader ;;
-    rabbitmq) app exec rabbitmq-0 -- rabbitmqctl -q list_queues leader | grep -oE 'rabbitmq-[0-9]' ;;
+    rabbitmq) busy_queue_leader ;;
     *) first_pod "$application" ;;
   esac
 }
+
+# A publisher that loses its broker stalls for a minute, and the others for seconds. The Service chooses brokers at random,
+# so the clients reconnect until one on another node uses the leader. Otherwise chance would decide which mode is worse.
+busy_queue_leader() {
+  local leader address
+  leader=$(rabbitmqctl list_queues leader | grep -oE 'rabbitmq-[0-9]') &&
+    address=$(app get pod "$leader" -o 'jsonpath={.status.podIP}') || return
+  if rabbitmqctl list_channels name confirm | grep -F -- "-> $address:" | grep -v "^${address%.*}\." | grep 'true$' > /dev/null; then
+    echo "$leader"
+  else
+    rabbitmqctl close_all_connections --global 'choose another broker' >&2 && false
+  fi
+}
+rabbitmqctl() { app exec rabbitmq-0 -- rabbitmqctl -q "$@"; }
+
 first_pod() { app get pods -l "app=$1" -o 'jsonpath={.items[0].metadata.name}'; }
 choose_faulty_node() {
   local pod
