@@ -16,7 +16,7 @@ describe_application() {
   case $application in
     celery) images=(redis) workload=deployment singleton='python3 -m celery -A tasks beat' delivery_seconds=90 ;;
     mosquitto) storage=(--storage) workload=deployment singleton='mosquitto -c' ;;
-    # Erlang gives a silent peer up after 60 to 75 s, and that stall must end within the event.
+    # Erlang gives a silent peer up after 60 to 75 s, and the event shows what clients see after that.
     rabbitmq) delivery_seconds=60 power_cut_seconds=80 ;;
     nats) delivery_seconds=60 ;;
     galera) images=(mariadb) ;;
@@ -38,8 +38,8 @@ critical_pod() {
   esac
 }
 
-# A publisher that loses its broker stalls for a minute, and the others for seconds. The Service chooses brokers at random,
-# so the clients reconnect until one on another node uses the leader. Otherwise chance would decide which mode is worse.
+# A publisher that loses its broker stalls for the whole fault, and the others for seconds. The Service chooses brokers at
+# random, so the clients reconnect until one on another node uses the leader. Otherwise chance decides which mode is worse.
 busy_queue_leader() {
   local leader address
   leader=$(rabbitmqctl list_queues leader | grep -oE 'rabbitmq-[0-9]') &&
