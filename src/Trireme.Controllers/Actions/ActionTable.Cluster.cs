@@ -380,7 +380,7 @@ public static partial class ActionTable
                 WayBack = "None; the three newest stay",
                 Deadline = NoWait,
                 StopsInPause = false,
-                OptOut = "A `snapshotTarget`",
+                OptOut = "A working `snapshotTarget`",
             },
             new("Delete unused images, image copies and rotated logs", "guides/resources.md#the-disk-budget")
             {
