@@ -376,8 +376,8 @@ public static partial class ActionTable
             new("Delete the oldest local snapshot early", "guides/resources.md#snapshots-defragmentation-and-upgrades")
             {
                 Evidence = "The data disk is nearly full, and holds over three snapshots",
-                Check = "The new snapshot is read back before the deletion",
-                WayBack = "None; the three newest stay",
+                Check = "Only a snapshot that has passed its test replaces a good one",
+                WayBack = "None; three snapshots stay",
                 Deadline = NoWait,
                 StopsInPause = false,
                 OptOut = "A working `snapshotTarget`",

@@ -135,7 +135,7 @@ internal static class SnapshotCommand
             var directory = MachineOptions.Directory(parsed, dataDirectory);
             var config = MachineOptions.LoadServer(directory);
             var place = parsed.GetValue(from) is { } given ? SnapshotOptions.Absolute(given) : config.SnapshotTarget;
-            await (parsed.GetValue(from) is null ? SnapshotSaver.PruneLocalAsync(directory, config, parsed.GetValue(dryRun), cancellationToken) : Task.CompletedTask);
+            await (parsed.GetValue(from) is null ? LocalPruner.PruneAsync(directory, config, parsed.GetValue(dryRun), cancellationToken) : Task.CompletedTask);
             await (place is null ? Task.CompletedTask : SnapshotSaver.PruneAsync(directory, config, place, parsed.GetValue(dryRun), cancellationToken));
             return ExitCode.Done;
         });

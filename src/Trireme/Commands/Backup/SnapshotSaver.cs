@@ -18,9 +18,6 @@ internal sealed record SnapshotRequest(string? To, string Reason)
     /// <summary>At the cluster's target, this also makes it a backup with the volumes' last copies.</summary>
     public bool Prunes { get; init; }
 
-    /// <summary>Whether older snapshots in the data directory may be deleted for it.</summary>
-    public bool PrunesLocal => Prunes && To is null;
-
     /// <summary>Writes its set, wherever it goes.</summary>
     public SetWriter? Writer { get; init; }
 }
@@ -57,15 +54,21 @@ internal static class SnapshotSaver
             $"Saved {taken.Header.Objects} objects in {taken.Name} ({SnapshotCommand.Size(taken.Bytes)}) in {taken.Target.Place}"
         );
 
+        var isLocal = taken.Target.Place.TrimEnd('/') == directory.Snapshots;
+        using var local = LocalPruner.Open(directory, config);
+        var marks = isLocal && (request.Proves || request.Prunes) ? local?.Snapshots : null;
+        await (marks?.MarkUnverifiedAsync(taken.Name, cancellationToken) ?? Task.CompletedTask);
+
         // A copy elsewhere must not delay the next snapshot to the target.
         var isScheduled = config.SnapshotTarget is null || setting is not null;
         var isAtTarget = setting is not null && taken.Warning is null;
 
         // Before the proof: one that cannot be proved counts as taken, or its successors would come every few minutes.
         await (isScheduled ? NoteAsync(context, taken, null, null, cancellationToken) : Task.CompletedTask);
-        var expired = request.PrunesLocal
-            ? await PruneLocalAsync(directory, config, dryRun: false, cancellationToken)
-            : 0;
+
+        // Also before the test, which may need the space, or be killed.
+        var pruner = request.Prunes && (isLocal || request.To is null) ? local : null;
+        await (pruner?.MakeRoomAsync(isLocal ? taken.Name : null, cancellationToken) ?? Task.CompletedTask);
         var (proof, failure) = await TryProveAsync(directory, taken, request, isAtTarget, cancellationToken);
         string? skippedProof = null;
         if (failure is SnapshotException { IsDiskFull: true })
@@ -84,10 +87,10 @@ internal static class SnapshotSaver
             );
         }
 
-        // It has been restored or read back by now, so a damaged snapshot replaces no good one.
-        if (request.PrunesLocal && !isAtTarget && expired == 0 && failure is null)
+        if (marks is not null && failure is null)
         {
-            await ReplaceOldestAsync(directory, config, taken, cancellationToken);
+            await marks.MarkGoodAsync(taken.Name, cancellationToken);
+            await (pruner?.MakeRoomAsync(taken.Name, cancellationToken) ?? Task.CompletedTask);
         }
 
         if (isScheduled && failure is null && (proof is not null || isAtTarget))
@@ -102,7 +105,7 @@ internal static class SnapshotSaver
         {
             await WriteSetAsync(server, taken, request.Writer, failure, cancellationToken);
         }
-        else if (request is { Prunes: true, To: { } place })
+        else if (failure is null && !isLocal && request is { Prunes: true, To: { } place })
         {
             await PruneAsync(directory, config, SnapshotOptions.Absolute(place), dryRun: false, cancellationToken);
         }
@@ -111,32 +114,6 @@ internal static class SnapshotSaver
         {
             throw new SnapshotException(problem, failure);
         }
-    }
-
-    /// <summary>The data directory keeps no history, because its disk was not sized for one.</summary>
-    /// <returns>How many have expired.</returns>
-    public static async Task<int> PruneLocalAsync(
-        MachineDirectory directory,
-        MachineConfig config,
-        bool dryRun,
-        CancellationToken cancellationToken
-    )
-    {
-        if (config.SnapshotTarget?.TrimEnd('/') == directory.Snapshots)
-        {
-            return 0;
-        }
-
-        using var target = SnapshotTargets.Open(directory, null, TimeProvider.System);
-        var own = await ListOwnAsync(directory, target, cancellationToken);
-        var expired = config.SnapshotRetention.Expired(own.Select(file => file.Name), MachineClock.Time.GetUtcNow());
-        foreach (var name in expired)
-        {
-            await (dryRun ? Task.CompletedTask : target.DeleteAsync(name, cancellationToken));
-            Console.WriteLine($"{(dryRun ? "Would remove" : "Removed")} {name}");
-        }
-
-        return expired.Count;
     }
 
     /// <summary>Deletes the expired snapshots of a place, with their sets.</summary>
@@ -150,7 +127,7 @@ internal static class SnapshotSaver
     {
         if (place.TrimEnd('/') == directory.Snapshots && !SnapshotOptions.IsConfigured(config, place))
         {
-            await PruneLocalAsync(directory, config, dryRun, cancellationToken);
+            await LocalPruner.PruneAsync(directory, config, dryRun, cancellationToken);
             return;
         }
 
@@ -161,33 +138,6 @@ internal static class SnapshotSaver
             IsDryRun = dryRun,
         }.PruneSetsAsync(cancellationToken);
     }
-
-    private static async Task ReplaceOldestAsync(
-        MachineDirectory directory,
-        MachineConfig config,
-        TakenSnapshot taken,
-        CancellationToken cancellationToken
-    )
-    {
-        var own = await ListOwnAsync(directory, taken.Target, cancellationToken);
-        var disk = DataDisk.Of(directory, config, taken.Target.Place);
-        if (SnapshotRetention.FindReplaced(own, taken.Name, disk) is { } oldest)
-        {
-            await taken.Target.DeleteAsync(oldest, cancellationToken);
-            Console.WriteLine($"Removed {oldest} early, because the disk is nearly full");
-        }
-    }
-
-    private static async Task<List<(string Name, long Bytes)>> ListOwnAsync(
-        MachineDirectory directory,
-        ISnapshotTarget target,
-        CancellationToken cancellationToken
-    ) =>
-        [
-            .. (await target.ListAsync(cancellationToken))
-                .Where(file => SnapshotName.IsOf(file.Name, SnapshotOptions.SiteOf(directory)!))
-                .Select(file => (file.Name, file.Bytes)),
-        ];
 
     private static async Task CheckTargetAsync(BackupServer server, CancellationToken cancellationToken)
     {
@@ -230,7 +180,7 @@ internal static class SnapshotSaver
             // The schedule downloads only within its allowance. A bucket checks each upload against its checksum.
             var isCheckedUpload =
                 request.Reason == "schedule" && SnapshotTargets.IsRemote(taken.Target.Place) && taken.Bytes > 0;
-            var isWorthReading = isAtTarget ? !isCheckedUpload : request.PrunesLocal;
+            var isWorthReading = isAtTarget ? !isCheckedUpload : request.Prunes;
             await (
                 isWorthReading
                     ? SnapshotCommand.ReadBackAsync(taken.Target, taken.Name, key, cancellationToken)
