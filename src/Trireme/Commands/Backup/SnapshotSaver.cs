@@ -69,7 +69,14 @@ internal static class SnapshotSaver
         // Also before the test, which may need the space, or be killed.
         var pruner = request.Prunes && (isLocal || request.To is null) ? local : null;
         await (pruner?.MakeRoomAsync(isLocal ? taken.Name : null, cancellationToken) ?? Task.CompletedTask);
-        var (proof, failure) = await TryProveAsync(directory, taken, request, isAtTarget, cancellationToken);
+        var (proof, failure) = await TryProveAsync(
+            directory,
+            taken,
+            request,
+            isAtTarget,
+            restores: request.Proves,
+            cancellationToken
+        );
         string? skippedProof = null;
         if (failure is SnapshotException { IsDiskFull: true })
         {
@@ -78,11 +85,9 @@ internal static class SnapshotSaver
             (proof, failure) = await TryProveAsync(
                 directory,
                 taken,
-                request with
-                {
-                    Proves = false,
-                },
+                request,
                 isAtTarget,
+                restores: false,
                 cancellationToken
             );
         }
@@ -163,13 +168,14 @@ internal static class SnapshotSaver
         TakenSnapshot taken,
         SnapshotRequest request,
         bool isAtTarget,
+        bool restores,
         CancellationToken cancellationToken
     )
     {
         var key = SnapshotOptions.KeyOf(directory, null);
         try
         {
-            if (request.Proves)
+            if (restores)
             {
                 return (
                     await SnapshotCommand.ProveAsync(directory, taken.Target, taken.Name, key, cancellationToken),
@@ -180,7 +186,7 @@ internal static class SnapshotSaver
             // The schedule downloads only within its allowance. A bucket checks each upload against its checksum.
             var isCheckedUpload =
                 request.Reason == "schedule" && SnapshotTargets.IsRemote(taken.Target.Place) && taken.Bytes > 0;
-            var isWorthReading = isAtTarget ? !isCheckedUpload : request.Prunes;
+            var isWorthReading = isAtTarget ? !isCheckedUpload : request.Prunes || request.Proves;
             await (
                 isWorthReading
                     ? SnapshotCommand.ReadBackAsync(taken.Target, taken.Name, key, cancellationToken)
