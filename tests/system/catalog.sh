@@ -138,9 +138,13 @@ run_soak-volumes() { ./test volumes --soak; }
 run_starvation() { "$system/starvation" "$binary" "$lab"; }
 run_storage-faults() { summarized bench/storage faults --binary "$binary"; }
 run_storage-sides() {
-  bench/storage sides --seeds 14 --binary "$binary"
-  bench/storage sides --seeds 14 --workers --binary "$binary"
-  bench/storage sides --sequences --binary "$binary"
+  local code=0
+  summarized echo '1+1 machines'
+  summarized bench/storage sides --seeds 14 --binary "$binary" || code=$?
+  summarized echo '2+2 machines'
+  summarized bench/storage sides --seeds 14 --workers --binary "$binary" || code=$?
+  bench/storage sides --sequences --binary "$binary" || code=$?
+  return $code
 }
 run_upgrade() { "$system/upgrade-test" --new "$binary"; }
 run_upgrade-older() { "$system/upgrade-test" --old e0803c72 --new "$binary"; }
