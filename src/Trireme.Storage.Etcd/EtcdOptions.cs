@@ -12,6 +12,9 @@ public sealed record EtcdOptions
     /// </summary>
     public bool FollowMembers { get; init; }
 
+    /// <summary>Whether a store goes back to the first endpoint when that has recovered. For a member on this machine.</summary>
+    public bool ReturnsToFirst { get; init; }
+
     /// <summary>Files for mutual TLS; null for plain HTTP.</summary>
     public EtcdTlsFiles? Tls { get; init; }
 

@@ -254,6 +254,7 @@ public sealed class EtcdStore : IRevisionedStore
             {
                 _loops ??= Task.WhenAll(
                     Task.Run(() => _sweeper.RunAsync(_stop.Token)),
+                    _options.ReturnsToFirst ? Task.Run(() => new MemberReturn(_pool, _options.Endpoints[0], _time).RunAsync(_stop.Token)) : Task.CompletedTask,
                     _options.FollowMembers ? Task.Run(() => _follower.RunAsync(_stop.Token)) : Task.CompletedTask);
             }
         }

@@ -60,12 +60,15 @@ internal sealed class MemberConnection(Uri endpoint, EtcdOptions options, TimePr
     }
 
     /// <summary>A probe that waits as long as a repeated call does. Returns this member if it answers, otherwise null.</summary>
-    public async Task<MemberConnection?> ProbeSlowlyAsync(CancellationToken cancellationToken)
+    public async Task<MemberConnection?> ProbeSlowlyAsync(CancellationToken cancellationToken) =>
+        await TryReadHeaderAsync(cancellationToken) is null ? null : this;
+
+    /// <summary>A slow probe's answer, or null. Its failure leaves the connection alone.</summary>
+    public async Task<ResponseHeader?> TryReadHeaderAsync(CancellationToken cancellationToken)
     {
         try
         {
-            await ReadAsync(Current, SlowProbeTimeout, cancellationToken);
-            return this;
+            return await ReadAsync(Current, SlowProbeTimeout, cancellationToken);
         }
         catch (Exception e) when (e is RpcException or ObjectDisposedException)
         {
@@ -111,10 +114,11 @@ internal sealed class MemberConnection(Uri endpoint, EtcdOptions options, TimePr
         last?.End(time, TimeSpan.Zero);
     }
 
-    private async Task ReadAsync(Session session, TimeSpan timeout, CancellationToken cancellationToken)
+    private async Task<ResponseHeader> ReadAsync(Session session, TimeSpan timeout, CancellationToken cancellationToken)
     {
-        await session.Channel.Kv.RangeAsync(s_probe, null, (time.GetUtcNow() + timeout).UtcDateTime, cancellationToken).ResponseAsync;
+        var response = await session.Channel.Kv.RangeAsync(s_probe, null, (time.GetUtcNow() + timeout).UtcDateTime, cancellationToken).ResponseAsync;
         (LastError, HasTimedOut) = (null, false);
+        return response.Header;
     }
 
     /// <summary>A connection from its opening until it is given up.</summary>

@@ -6,7 +6,7 @@ namespace Trireme.Storage.Etcd.Transport;
 
 /// <summary>
 /// The members and the one that is in use. The choice is sticky: everything goes to one member until it fails, then to the first other one that
-/// proves itself; there is no automatic way back, which would only be another interruption.
+/// proves itself. Only <see cref="MemberReturn"/> leaves a member that works.
 /// </summary>
 internal sealed class MemberPool : IDisposable
 {
@@ -49,6 +49,9 @@ internal sealed class MemberPool : IDisposable
         _members = [.. options.Endpoints.Select(NewMember)];
     }
 
+    /// <summary>Raised when a search has found a member.</summary>
+    public event Action? Selected;
+
     /// <summary>The member in use, if there is one now.</summary>
     public MemberConnection.Session? Current
     {
@@ -80,6 +83,28 @@ internal sealed class MemberPool : IDisposable
 
     /// <summary>Where members are looked for, in the order in which they are tried.</summary>
     public IReadOnlyList<Uri> Endpoints => [.. Volatile.Read(ref _members).Select(m => m.Endpoint)];
+
+    /// <summary>Null if it is not a member now.</summary>
+    public MemberConnection? Find(Uri endpoint) => Array.Find(Volatile.Read(ref _members), m => m.Endpoint == endpoint);
+
+    /// <summary>Leaves a member that works, if it is still the one in use. Its calls finish there, and its streams end.</summary>
+    public bool TrySwitch(MemberConnection.Session from, MemberConnection.Session to)
+    {
+        lock (_lock)
+        {
+            if (!ReferenceEquals(_current, from))
+            {
+                return false;
+            }
+
+            to.IsSlow = from.IsSlow;
+            _current = to;
+        }
+
+        from.Abandon();
+        _logger.LogInformation("Using etcd member {Endpoint} again", to.Member.Endpoint);
+        return true;
+    }
 
     /// <summary>Looks for members elsewhere from now on. Those that stay keep their connections, and the one in use is left only when it fails.</summary>
     public void Update(IReadOnlyList<Uri> endpoints)
@@ -262,6 +287,7 @@ internal sealed class MemberPool : IDisposable
         if (selected is not null)
         {
             _logger.LogInformation("Using etcd member {Endpoint}", selected.Member.Endpoint);
+            Selected?.Invoke();
         }
 
         return selected;

@@ -208,10 +208,12 @@ internal static class ApiServerCommand
                     throw new UsageException("--etcd-servers needs at least one URL");
                 }
 
+                Uri[] endpoints = [.. servers.Select(s => Uri.TryCreate(s, UriKind.Absolute, out var uri) ? uri : throw new UsageException($"--etcd-servers: {s} is not a valid URL"))];
                 return new EtcdStore(
                     new EtcdOptions
                     {
-                        Endpoints = [.. servers.Select(s => Uri.TryCreate(s, UriKind.Absolute, out var uri) ? uri : throw new UsageException($"--etcd-servers: {s} is not a valid URL"))],
+                        Endpoints = endpoints,
+                        ReturnsToFirst = endpoints[0].IsLoopback,
                         Tls = (result.GetValue(s_etcdCaFile), result.GetValue(s_etcdCertFile), result.GetValue(s_etcdKeyFile)) is ({ } ca, { } cert, { } key)
                             ? new EtcdTlsFiles(ca, cert, key)
                             : null,
