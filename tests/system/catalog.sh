@@ -73,6 +73,7 @@ soak-volumes       60 root dotnet | Ceph keeps its data through removed, wiped a
 starvation         30 lab | A cluster forms on a quarter of a core for each server, and outlasts a twentieth
 storage-faults    240 lab dotnet ceph-osd | PostgreSQL loses no acknowledged transaction in 50 seeded faults
 storage-sides     240 lab dotnet ceph-osd | PostgreSQL on two sides serves in time and loses nothing in seeded faults, with 1+1 and 2+2 machines
+storage-sequences 180 lab dotnet ceph-osd | PostgreSQL on two sides loses nothing in 50 sequences of overlapping faults
 storage-lifecycle  90 lab busybox ceph-osd | A replicated volume loses no write through maintenance and a full pool
 storage-planted    45 root dotnet ceph-osd | storage-faults finds two writers when the blocklist is skipped
 two-sides          90 lab python3 busybox curl ceph-osd mmdebstrap | Its tutorial works, and two sides lose no write through a split, reboots, replacements and growth
@@ -143,9 +144,9 @@ run_storage-sides() {
   summarized bench/storage sides --seeds 14 --binary "$binary" || code=$?
   summarized echo '2+2 machines'
   summarized bench/storage sides --seeds 14 --workers --binary "$binary" || code=$?
-  bench/storage sides --sequences --binary "$binary" || code=$?
   return $code
 }
+run_storage-sequences() { bench/storage sides --sequences --binary "$binary"; }
 run_upgrade() { "$system/upgrade-test" --new "$binary"; }
 run_upgrade-older() { "$system/upgrade-test" --old e0803c72 --new "$binary"; }
 run_upgrade-oldest() { "$system/upgrade-test" --old b074c2c3 --new "$binary"; }
@@ -237,7 +238,10 @@ run_fault-matrix() {
   out=artifacts/fault-matrix/$(date +%Y%m%d-%H%M%S)
   trireme up --no-egress --storage --disk 16Gi
   trap 'save_lab_logs "$out/logs"' EXIT
-  trireme chaos matrix "${CELLS:-*}" --report "$out"
+  local code=0
+  trireme chaos matrix "${CELLS:-*}" --report "$out" || code=$?
+  summarized cat "$out/matrix.md"
+  return $code
 }
 
 run_incidents() {
