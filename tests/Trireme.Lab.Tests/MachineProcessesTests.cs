@@ -9,6 +9,7 @@ namespace Trireme.Lab.Tests;
 public sealed class MachineProcessesTests(SmallLab small) : IClassFixture<SmallLab>, IAsyncLifetime
 {
     private const string Name = "server-1";
+    private const string PrintLastStarted = "echo $! $(cut -d' ' -f22 /proc/$!/stat)";
 
     private readonly MachineControl _machine = small.Lab.Machine(Name);
     private readonly MachineProcesses _processes = new(small.Lab, Name);
@@ -27,7 +28,7 @@ public sealed class MachineProcessesTests(SmallLab small) : IClassFixture<SmallL
     [Fact]
     public async Task A_component_is_halted_and_killed_with_its_helpers_and_without_the_components_that_it_started()
     {
-        await StartAsync("supervisor", $"sleep 4321 & sleep 4321 & echo $! > {PidFileOf("etcd")}; wait");
+        await StartAsync("supervisor", $"sleep 4321 & sleep 4321 & {PrintLastStarted} > {PidFileOf("etcd")}; wait");
         await Eventually.HoldsAsync(() => _processes.Of("etcd").Count == 1, "both children run");
         var hit = _processes.Of("supervisor");
         Assert.Equal(2, hit.Count);
@@ -157,7 +158,7 @@ public sealed class MachineProcessesTests(SmallLab small) : IClassFixture<SmallL
 
     private async Task<IReadOnlyList<int>> StartAsync(string component, string script)
     {
-        await _machine.RunAsync(["/bin/sh", "-c", "mkdir -p \"${1%/*}\"; LC_ALL=C setsid bash -c \"$2\" > /dev/null 2>&1 < /dev/null & echo $! > \"$1\"", "sh", PidFileOf(component), script], Cancelled);
+        await _machine.RunAsync(["/bin/sh", "-c", "mkdir -p \"${1%/*}\"; LC_ALL=C setsid bash -c \"$2\" > /dev/null 2>&1 < /dev/null & " + PrintLastStarted + " > \"$1\"", "sh", PidFileOf(component), script], Cancelled);
         return _processes.Of(component);
     }
 }

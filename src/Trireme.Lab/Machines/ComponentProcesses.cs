@@ -1,6 +1,6 @@
-using System.Globalization;
 using Trireme.Cluster;
 using Trireme.Cluster.Supervision;
+using Trireme.Component.Resources;
 
 namespace Trireme.Lab.Machines;
 
@@ -22,6 +22,9 @@ public sealed record ComponentState(string Name, string State, int? ProcessId);
 /// <summary>Finds the processes of a machine's components.</summary>
 public static class ComponentProcesses
 {
+    // Field 22 of /proc/PID/stat, counted from the state.
+    private const int StartTimeField = 19;
+
     /// <summary>Every component a machine may have, the supervisor first.</summary>
     public static IReadOnlyList<string> Names { get; } = ["supervisor", .. MachineComponents.Order];
 
@@ -45,13 +48,14 @@ public static class ComponentProcesses
     /// <param name="names">Of the PID files; by default <see cref="NamesOn"/>.</param>
     internal static IReadOnlyList<ComponentState> Read(MachineDirectory directory, IReadOnlyList<int> processes, IEnumerable<string>? names = null)
     {
-        // A pid file holds the number that the process has inside the machine.
-        var byInnerNumber = new Dictionary<int, (int Process, char State)>();
+        // A PID file holds the process's ID inside the machine, and its start time. The ID alone is ambiguous: it can be reused, and
+        // the list includes processes of the host's namespace, such as the one whose end powers the machine off.
+        var byIdentity = new Dictionary<string, (int Process, char State)>();
         foreach (var process in processes)
         {
             if (ReadStatus(process) is { } status)
             {
-                byInnerNumber[status.Inner] = (process, status.State);
+                byIdentity[status.Identity] = (process, status.State);
             }
         }
 
@@ -65,39 +69,22 @@ public static class ComponentProcesses
             }
 
             // Starts are appended until the file is written anew: the last line counts.
-            var number = File.ReadLines(file).LastOrDefault(l => l.Length > 0)?.Split(' ')[0];
-            var alive = int.TryParse(number, NumberStyles.None, CultureInfo.InvariantCulture, out var inner)
-                && byInnerNumber.TryGetValue(inner, out var found) && found.State != 'Z';
+            var identity = File.ReadLines(file).LastOrDefault(l => l.Length > 0) ?? "";
+            var alive = byIdentity.TryGetValue(identity, out var found) && found.State != 'Z';
             components.Add(alive
-                ? new ComponentState(name, byInnerNumber[inner].State is 'T' or 't' ? "stopped" : "running", byInnerNumber[inner].Process)
+                ? new ComponentState(name, found.State is 'T' or 't' ? "stopped" : "running", found.Process)
                 : new ComponentState(name, "dead", null));
         }
 
         return components;
     }
 
-    private static (int Inner, char State)? ReadStatus(int process)
+    /// <summary>The line that a PID file of the machine would have for this process, and the process's state.</summary>
+    private static (string Identity, char State)? ReadStatus(int process)
     {
-        try
-        {
-            var state = '?';
-            foreach (var line in File.ReadLines($"/proc/{process}/status"))
-            {
-                if (line.StartsWith("State:", StringComparison.Ordinal))
-                {
-                    state = line["State:".Length..].Trim()[0];
-                }
-                else if (line.StartsWith("NSpid:", StringComparison.Ordinal))
-                {
-                    return (int.Parse(line[(line.LastIndexOf('\t') + 1)..], CultureInfo.InvariantCulture), state);
-                }
-            }
-
-            return null;
-        }
-        catch (IOException)
-        {
-            return null;
-        }
+        // The name before the fields is in parentheses, and may contain spaces and parentheses itself.
+        var fields = KernelFile.Text($"/proc/{process}/stat").Split(") ")[^1].Split(' ');
+        var ids = KernelFile.Text($"/proc/{process}/status").Split('\n').FirstOrDefault(l => l.StartsWith("NSpid:", StringComparison.Ordinal));
+        return ids is null || fields.Length <= StartTimeField ? null : ($"{ids.Split('\t')[^1]} {fields[StartTimeField]}", fields[0][0]);
     }
 }
