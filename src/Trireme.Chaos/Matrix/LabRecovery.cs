@@ -5,6 +5,7 @@ using Trireme.Api.Volumes;
 using Trireme.Chaos.Evidence;
 using Trireme.Chaos.Faults.Situations;
 using Trireme.Client;
+using Trireme.Cluster.Members;
 using Trireme.Lab.Machines;
 
 namespace Trireme.Chaos.Matrix;
@@ -67,6 +68,21 @@ internal sealed class LabRecovery(SituationContext context, AlertInbox alerts, A
             context.Nodes.Select(node => context.Client.PatchAsync<Node>(null, node, patch, null, stop))
         );
     }
+
+    /// <summary>Keeps each cell from doubling the suspension of an OSD in the next, past the time allowed.</summary>
+    public Task ForgetSuspensionsAsync(CancellationToken stop) =>
+        context.RetryAsync(
+            "earlier suspensions of OSDs are forgotten",
+            async () =>
+            {
+                var dump = await context.CephAsync($"config-key dump {SuspensionRecords.KeyPrefix}", stop);
+                foreach (var key in SuspensionRecords.EndedKeys(dump))
+                {
+                    await context.CephAsync("config-key rm \"$2\"", stop, key);
+                }
+            },
+            stop
+        );
 
     private async Task<List<string>> FindLeftoversAsync(CancellationToken stop)
     {

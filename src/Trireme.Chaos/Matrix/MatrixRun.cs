@@ -162,6 +162,7 @@ public sealed class MatrixRun
         var machine = await (cell.AimAsync?.Invoke(stop) ?? _shop.NodeOfAsync(ShopClients.Database, stop));
         await AwaitServiceAsync(cell, stop);
         await RequireHealthAsync(stop);
+        await _recovery.ForgetSuspensionsAsync(stop);
         return machine;
     }
 

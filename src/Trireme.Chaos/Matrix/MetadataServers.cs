@@ -1,6 +1,5 @@
 using System.Text.Json.Nodes;
 using Trireme.Chaos.Faults.Situations;
-using Trireme.Cluster.Daemons;
 
 namespace Trireme.Chaos.Matrix;
 
@@ -17,10 +16,10 @@ internal sealed class MetadataServers(SituationContext context, Shop shop)
             "CephFS has a standby, and an active metadata server away from its client",
             async () =>
             {
-                active = ActiveWithStandby(JsonNode.Parse(await CephAsync("fs dump --format json", stop)));
+                active = ActiveWithStandby(JsonNode.Parse(await context.CephAsync("fs dump --format json", stop)));
                 if (active == clientNode)
                 {
-                    await CephAsync($"mds fail node-{active}", stop);
+                    await context.CephAsync($"mds fail node-{active}", stop);
                 }
 
                 return active is not null && active != clientNode;
@@ -36,16 +35,5 @@ internal sealed class MetadataServers(SituationContext context, Shop shop)
         var servers = ranked.Select(pair => pair.Value).Concat(dump?["standbys"]?.AsArray() ?? []).ToList();
         var name = (string?)servers.Find(server => (string?)server?["state"] == "up:active")?["name"];
         return servers.Count > 1 ? context.Nodes.FirstOrDefault(node => name == $"node-{node}") : null;
-    }
-
-    private Task<string> CephAsync(string command, CancellationToken stop)
-    {
-        var config = new CephDirectory(context.DirectoryOf(context.Servers[0])).Config;
-        return context.ShellAsync(
-            context.Servers[0],
-            $"timeout 30 ceph -c \"$1\" {command} 2> /dev/null",
-            stop,
-            config
-        );
     }
 }

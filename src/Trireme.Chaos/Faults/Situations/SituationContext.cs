@@ -2,6 +2,7 @@ using Trireme.Api.Models;
 using Trireme.Chaos.Evidence;
 using Trireme.Client;
 using Trireme.Cluster;
+using Trireme.Cluster.Daemons;
 using Trireme.Cluster.Reporting;
 using Trireme.Lab;
 using Trireme.Lab.Machines;
@@ -29,6 +30,13 @@ internal sealed record SituationContext(LabHost Lab, IApiClient Client, string N
     /// <summary>Runs a script in the machine's namespaces; it must succeed.</summary>
     public Task<string> ShellAsync(string machine, string script, CancellationToken stop, params string[] arguments) =>
         Lab.Machine(machine).RunAsync(["/bin/sh", "-ec", script, "sh", .. arguments], stop);
+
+    /// <summary>Runs <c>ceph</c> on the first server. The shell expands the command, which may use <c>$2</c>.</summary>
+    public Task<string> CephAsync(string command, CancellationToken stop, string argument = "")
+    {
+        var config = new CephDirectory(DirectoryOf(Servers[0])).Config;
+        return ShellAsync(Servers[0], $"timeout 30 ceph -c \"$1\" {command} 2> /dev/null", stop, config, argument);
+    }
 
     /// <summary>The command line that runs <c>trireme</c> against a machine's data directory.</summary>
     public string[] Command(string machine, params string[] arguments) =>
