@@ -1,5 +1,6 @@
 using System.ComponentModel;
 using System.Runtime.InteropServices;
+using Trireme.Component.Resources;
 using Trireme.Primitives;
 
 namespace Trireme.Component.Fencing;
@@ -17,9 +18,7 @@ public static partial class BootClock
     /// <summary>Identifies this boot. It includes PID 1's start time, as containers share the kernel's ID.</summary>
     public static string ReadBootId()
     {
-        const int StartTimeField = 19;
-        var stat = File.ReadAllText("/proc/1/stat");
-        var started = stat[(stat.LastIndexOf(')') + 2)..].Split(' ')[StartTimeField];
+        var started = ProcessStat.Read(1)?.StartTime ?? throw new IOException("Cannot read /proc/1/stat.");
         return $"{File.ReadAllText("/proc/sys/kernel/random/boot_id").Trim()}-{started}";
     }
 }

@@ -22,9 +22,6 @@ public sealed record ComponentState(string Name, string State, int? ProcessId);
 /// <summary>Finds the processes of a machine's components.</summary>
 public static class ComponentProcesses
 {
-    // Field 22 of /proc/PID/stat, counted from the state.
-    private const int StartTimeField = 19;
-
     /// <summary>Every component a machine may have, the supervisor first.</summary>
     public static IReadOnlyList<string> Names { get; } = ["supervisor", .. MachineComponents.Order];
 
@@ -82,9 +79,7 @@ public static class ComponentProcesses
     /// <summary>The line that a PID file of the machine would have for this process, and the process's state.</summary>
     private static (string Identity, char State)? ReadStatus(int process)
     {
-        // The name before the fields is in parentheses, and may contain spaces and parentheses itself.
-        var fields = KernelFile.Text($"/proc/{process}/stat").Split(") ")[^1].Split(' ');
         var ids = KernelFile.Text($"/proc/{process}/status").Split('\n').FirstOrDefault(l => l.StartsWith("NSpid:", StringComparison.Ordinal));
-        return ids is null || fields.Length <= StartTimeField ? null : ($"{ids.Split('\t')[^1]} {fields[StartTimeField]}", fields[0][0]);
+        return ids is not null && ProcessStat.Read(process) is { } stat ? ($"{ids.Split('\t')[^1]} {stat.StartTime}", stat.State) : null;
     }
 }

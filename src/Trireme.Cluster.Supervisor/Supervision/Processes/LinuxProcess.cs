@@ -2,6 +2,7 @@ using System.ComponentModel;
 using System.Globalization;
 using System.Runtime.InteropServices;
 using Trireme.Cluster.Engines;
+using Trireme.Component.Resources;
 using Trireme.Primitives;
 
 namespace Trireme.Cluster.Supervision.Processes;
@@ -17,7 +18,7 @@ internal readonly record struct LinuxProcess(int Pid, long StartTime)
     private const int NoHang = 1; // WNOHANG
 
     /// <summary>The process with this id, or null when there is none or it has ended and only waits to be reaped.</summary>
-    public static LinuxProcess? Find(int pid) => ReadStat(pid) is ({ } start, not 'Z') ? new LinuxProcess(pid, start) : null;
+    public static LinuxProcess? Find(int pid) => ProcessStat.Read(pid) is { State: not 'Z' } stat ? new LinuxProcess(pid, stat.StartTime) : null;
 
     /// <summary>This process, as text. It stays the same when it executes another program.</summary>
     public static string Current => Find(Environment.ProcessId)?.ToString() ?? "";
@@ -35,7 +36,7 @@ internal readonly record struct LinuxProcess(int Pid, long StartTime)
     public bool IsAlive => Find(Pid) == this;
 
     /// <summary>Whether it was stopped by SIGSTOP.</summary>
-    public bool IsStopped => ReadStat(Pid) is (_, 'T');
+    public bool IsStopped => ProcessStat.Read(Pid) is { State: 'T' };
 
     /// <summary>Whether it runs another program than the one that is in a file by now.</summary>
     /// <remarks>By content: the file that it was started from may be gone, or be another.</remarks>
@@ -125,21 +126,4 @@ internal readonly record struct LinuxProcess(int Pid, long StartTime)
 
     /// <summary>Lets the kernel forget this process, which has ended. For those that this one started when it was another program: nobody else waits for them.</summary>
     public void Reap() => _ = Libc.WaitPid(Pid, 0, NoHang);
-
-    private static (long? StartTime, char State) ReadStat(int pid)
-    {
-        string stat;
-        try
-        {
-            stat = File.ReadAllText($"/proc/{pid}/stat");
-        }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
-        {
-            return default;
-        }
-
-        // The command stands in parentheses and may itself hold spaces and parentheses: fields are counted from the last one.
-        var fields = stat[(stat.LastIndexOf(')') + 2)..].Split(' ');
-        return (long.Parse(fields[19], CultureInfo.InvariantCulture), fields[0][0]);
-    }
 }

@@ -1,4 +1,3 @@
-using System.Globalization;
 using Trireme.Component.Resources;
 
 namespace Trireme.Cluster.Supervision.Processes;
@@ -15,13 +14,11 @@ internal readonly record struct ProcessActivity(bool IsRunnable, bool IsBlocked,
     {
         try
         {
-            var states = Directory.GetDirectories($"/proc/{pid}/task").Select(t => Fields(t).FirstOrDefault()).ToList();
-
-            // utime and stime in proc_pid_stat(5).
-            var ticks = Fields($"/proc/{pid}").Skip(11).Take(2).Sum(f => long.Parse(f, CultureInfo.InvariantCulture));
+            var states = Directory.GetDirectories($"/proc/{pid}/task").Select(t => ProcessStat.Read(t)?.State).ToList();
+            var ticks = ProcessStat.Read(pid)?.CpuTicks ?? 0;
             return new(
-                states.Contains("R"),
-                states.Contains("D"),
+                states.Contains('R'),
+                states.Contains('D'),
                 TimeSpan.FromMilliseconds(ticks * MillisecondsPerTick)
             );
         }
@@ -39,7 +36,7 @@ internal readonly record struct ProcessActivity(bool IsRunnable, bool IsBlocked,
             return
             [
                 .. from thread in Directory.GetDirectories($"/proc/{pid}/task")
-                where Fields(thread) is ["D", ..]
+                where ProcessStat.Read(thread) is { State: 'D' }
                 let switches = KernelFile.Text($"{thread}/status").Split('\n').Where(IsSwitchCount)
                 select $"{thread} {string.Concat(switches)}",
             ];
@@ -51,7 +48,4 @@ internal readonly record struct ProcessActivity(bool IsRunnable, bool IsBlocked,
 
         static bool IsSwitchCount(string line) => line.Contains("ctxt_switches", StringComparison.Ordinal);
     }
-
-    private static string[] Fields(string directory) =>
-        KernelFile.Text($"{directory}/stat").Split(')')[^1].Split(' ', StringSplitOptions.RemoveEmptyEntries);
 }
