@@ -19,6 +19,9 @@ internal static class CephConfig
     public const int FirstProbePort = 65400;
     public const int LastProbePort = 65527;
 
+    /// <summary>The key in the metadata of each CephFS session that a manager opens.</summary>
+    public const string ManagerMark = "trireme_manager";
+
     private const string Fixed = """
         auth_allow_insecure_global_id_reclaim = false
         ms_bind_msgr1 = false
@@ -88,6 +91,7 @@ internal static class CephConfig
             mgr_data = {directory.DataOf(CephDaemon.Manager, "$id")}
             keyring = $mgr_data/keyring
             admin_socket = $run_dir/ceph-mgr.asok
+            client_metadata = {ManagerMark}=true
 
             [mds]
             mds_data = {directory.DataOf(CephDaemon.Mds, "$id")}

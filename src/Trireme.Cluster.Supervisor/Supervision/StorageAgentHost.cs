@@ -79,6 +79,7 @@ public sealed class StorageAgentHost(
         var links = new LinkWatch(_ceph, machine.Address, () => verdicts.Current.UnreachableHosts, time, _logger);
         using var addresses = new AddressView(StaleConnections.ListAddresses);
         var guard = new SuspensionGuard(_ceph, ceph, _logger);
+        var sessions = new MdsSessions(_ceph.MdsSocket, _logger);
         await Task.WhenAll(
             KeepAsync(NodePart, node, ceph, cancellationToken),
             _loops.KeepAsync("links", links.RunAsync, cancellationToken),
@@ -87,6 +88,11 @@ public sealed class StorageAgentHost(
             _loops.KeepAsync(
                 "suspended disks",
                 stop => RepeatAsync(token => guard.RoundAsync(agent.SuspendedOsds ?? [], token), stop),
+                cancellationToken
+            ),
+            _loops.KeepAsync(
+                "sessions of former managers",
+                stop => RepeatAsync(token => sessions.StopWaitingForFormerManagersAsync(ceph, token), stop),
                 cancellationToken
             ),
             _loops.KeepAsync(

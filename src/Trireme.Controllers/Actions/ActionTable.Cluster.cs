@@ -278,6 +278,15 @@ public static partial class ActionTable
                 Deadline = NoWait,
                 StopsInPause = false,
             },
+            new("Evict a dead CephFS client", "decisions/ceph-membership.md#takeover-of-cephfs")
+            {
+                Evidence =
+                    "A takeover keeps waiting for it, and its machine is silent or its Ceph manager was replaced",
+                Check = "It is evicted again while the takeover awaits it",
+                WayBack = "Its volume is mounted again; a manager opens new sessions",
+                Deadline = NoWait,
+                StopsInPause = false,
+            },
             new("Revoke a node's Ceph keys", "decisions/ceph-membership.md")
             {
                 Evidence = "Its Node has been missing for a minute, or a new machine has its name",

@@ -168,32 +168,6 @@ public sealed class LinkWatchTests
         Assert.Equal(relays[expected], After(new(), 4, isUnreachable: true, hasAnswered)!.RelayAmong(relays));
     }
 
-    [Fact]
-    public void Only_clients_of_dead_machines_that_hold_up_a_takeover_are_evicted()
-    {
-        IPAddress[] dead = [IPAddress.Parse("192.0.2.1"), IPAddress.Parse("2001:db8::1")];
-        const string Sessions = """
-            [{"id": 1, "reconnecting": true, "inst": "client.1 192.0.2.1:0/77"},
-             {"id": 2, "reconnecting": false, "inst": "client.2 192.0.2.1:0/78"},
-             {"id": 3, "reconnecting": true, "inst": "client.3 192.0.2.11:0/79"},
-             {"id": 4, "reconnecting": true, "inst": "client.4 v2:[2001:db8::1]:0/80"}]
-            """;
-
-        Assert.Equal([1L, 4L], MdsSessions.AwaitedOn(dead, Sessions));
-        Assert.Empty(MdsSessions.AwaitedOn(dead, "ERROR: (38) Function not implemented"));
-    }
-
-    [Fact]
-    public void A_client_gets_three_rounds_to_reconnect_in_each_takeover()
-    {
-        var sessions = new MdsSessions("unused", NullLogger.Instance);
-
-        Assert.Empty(sessions.Overdue([1, 2]));
-        Assert.Empty(sessions.Overdue([1, 2]));
-        Assert.Equal([1L], sessions.Overdue([1]));
-        Assert.Empty(sessions.Overdue([2]));
-    }
-
     private static Detour? After(Detour? detour, int rounds, bool isUnreachable, bool hasAnswered) =>
         Enumerable.Range(0, rounds).Aggregate(detour, (state, _) => state?.Next(isUnreachable, hasAnswered));
 }

@@ -1,10 +1,13 @@
+using System.Globalization;
 using Microsoft.Extensions.Logging.Abstractions;
 using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Ceph;
 using Trireme.Cluster.Daemons;
+using Trireme.Cluster.Links;
 using Trireme.Cluster.Members;
 using Trireme.Component.Lifetime;
+using Trireme.Primitives.Processes;
 using Trireme.TestKit;
 
 namespace Trireme.Volumes.Tests.Members;
@@ -109,6 +112,71 @@ public sealed class MembershipSoakTests : IAsyncLifetime
 
         await VerifyAsync("a", "b", "c");
         Assert.Equal(["mon", "mon", "mon", "mgr", "mgr", "osd", "osd", "osd", "mds", "mds"], _cluster.Restarts);
+    }
+
+    [Fact]
+    public async Task A_takeover_of_CephFS_evicts_the_session_of_a_former_manager_and_no_other()
+    {
+        var subvolumes = new Subvolumes(_cluster.Ceph);
+        await _cluster.UntilAsync("CephFS works", async () =>
+            await subvolumes.CreateAsync("files", 1 << 20, null, Token) is not null
+        );
+        var log = new LogLines();
+        var servers = _cluster.Machines.Values.Select(machine => new MdsSessions(machine.Ceph.MdsSocket, log)).ToList();
+        var managers = await _cluster.Ceph.QueryAsync(new("mgr dump"), Token);
+        var name = managers.GetProperty("active_name").GetString()!;
+        var machine = _cluster.Machines[name].Ceph;
+
+        // A manager's identity and configuration, in a process that ends without closing or registering its session.
+        const string Abandon = """
+            import cephfs, os, rados, sys
+            cluster = rados.Rados(conffile=sys.argv[1], name=sys.argv[2], conf={"admin_socket": ""})
+            cluster.connect()
+            files = cephfs.LibCephFS(rados_inst=cluster)
+            files.mount()
+            print(files.get_instance_id(), flush=True)
+            os._exit(0)
+            """;
+        var python = new ChildProcess(
+            "/usr/bin/python3",
+            ["-c", Abandon, machine.Config, $"mgr.{name}"],
+            Eventually.Limit
+        );
+        var abandoned = await python.RunAsync(Token);
+        Assert.True(abandoned.Succeeded, abandoned.Errors);
+        var orphan = long.Parse(abandoned.Output, CultureInfo.InvariantCulture);
+        await _cluster.UntilAsync("only that session is of a former manager", async () =>
+        {
+            var sessions = (await Task.WhenAll(servers.Select(s => s.ListAsync(Token)))).SelectMany(s => s).ToList();
+            managers = await _cluster.Ceph.QueryAsync(new("mgr dump"), Token);
+            return sessions.Count(session => session.IsManager) > 1
+                && sessions.Where(s => s.IsOfFormerManager(managers)).Select(s => s.Id).SequenceEqual([orphan]);
+        });
+
+        // Ceph itself then waits longer than the test does.
+        await _cluster.Ceph.RunAsync(
+            new("config set")
+            {
+                ["who"] = "mds",
+                ["name"] = "mds_reconnect_timeout",
+                ["value"] = "3600",
+            },
+            Token
+        );
+        await _cluster.Ceph.RunAsync(new("mds fail") { ["role_or_gid"] = "0" }, Token);
+        using var node = new CephClient(new(machine.Config, CephDirectory.ClientEntity(name), machine.ClientKeyring));
+        await _cluster.UntilAsync("the takeover has ended", async () =>
+        {
+            await Task.WhenAll(servers.Select(server => server.StopWaitingForFormerManagersAsync(node, Token)));
+            return await SharedFileSystem.EnsureAsync(_cluster.Ceph, Token);
+        });
+
+        Assert.EndsWith(
+            $"client {orphan}, whose manager has ended",
+            Assert.Single(log.All.Distinct()),
+            StringComparison.Ordinal
+        );
+        Assert.NotNull(await subvolumes.CreateAsync("more", 1 << 20, null, Token));
     }
 
     [Fact]
