@@ -173,6 +173,7 @@ public sealed class QualificationTests : IAsyncLifetime
     [InlineData("10:00:00  FAIL  a situation: an order is lost")]
     [InlineData("  last pod 31.0  MISSED: the limit is 30")]
     [InlineData("    Some.Test [FAIL]")]
+    [InlineData("link-large-packets: FAILED; not served within 10 s: ingress")]
     [InlineData("api    3 passed   1 failed   0 skipped")]
     public async Task Stopping_a_step_hides_no_failure_that_it_has_printed(string line)
     {

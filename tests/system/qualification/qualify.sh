@@ -5,7 +5,7 @@
 running_step=$checkout/artifacts/.qualification.step
 
 # How the system tests, the benchmarks, xunit and ./test report a failure.
-failure_pattern='^== FAILED|MISSED|  FAIL  |\[FAIL\]|[0-9] passed,? +[1-9][0-9]* failed'
+failure_pattern='^== FAILED|^[a-z-]+: FAILED|MISSED|  FAIL  |\[FAIL\]|[0-9] passed,? +[1-9][0-9]* failed'
 
 # qualification COMMAND ARGUMENT...: a function of __main__.py.
 qualification() { env -C "$checkout" python3 -B -X utf8 "$system/qualification" "$@" <<< "$(catalog)"; }
