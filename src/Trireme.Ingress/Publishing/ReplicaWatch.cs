@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Net;
 using System.Net.Sockets;
 using Microsoft.Extensions.Logging;
@@ -21,10 +22,19 @@ internal sealed class ReplicaWatch(string node, Func<IPEndPoint, IPEndPoint> dia
     // By version: a replica that writes has a new start.
     private Dictionary<string, int> _silent = [];
 
+    // Slices that were marked for a verdict that still stands, with the version that was marked.
+    private readonly ConcurrentDictionary<NamespacedName, string> _markedForVerdict = [];
+
     /// <summary>One round; there is one each second.</summary>
     public async Task LookAsync(IApiClient client, IEnumerable<EndpointSlice> slices, CancellationToken cancellationToken)
     {
         var others = slices.Where(s => s.Endpoints is [{ } one] && one.NodeName != node).Take(4096).ToList();
+        var suspected = others.Where(HasVerdict).Select(slice => NamespacedName.Of(slice)).ToHashSet();
+        foreach (var cleared in _markedForVerdict.Keys.Except(suspected))
+        {
+            _markedForVerdict.TryRemove(cleared, out _);
+        }
+
         var answers = await Task.WhenAll(others.Select(s => AnswersAsync(s, cancellationToken)));
         var silent = others.Where((_, i) => !answers[i]).ToList();
         _silent = silent.Select(s => s.Metadata.ResourceVersion!).Distinct().ToDictionary(version => version, version => _silent.GetValueOrDefault(version) + 1);
@@ -40,6 +50,11 @@ internal sealed class ReplicaWatch(string node, Func<IPEndPoint, IPEndPoint> dia
                 else if (rounds >= RoundsUntilUnready && slice.Endpoints![0] is { Conditions: not { Ready: false, Serving: false } } endpoint)
                 {
                     await client.PatchAsync<EndpointSlice>(seen.Namespace, seen.Name!, Patch.Merge(Unready(slice, endpoint)), null, token);
+                    if (suspected.Contains(NamespacedName.Of(slice)))
+                    {
+                        _markedForVerdict[NamespacedName.Of(slice)] = seen.ResourceVersion!;
+                    }
+
                     logger.LogWarning("The replica on {Node} is not responding: marking {Slice} not ready", endpoint.NodeName, NamespacedName.Of(slice));
                 }
             }
@@ -57,6 +72,16 @@ internal sealed class ReplicaWatch(string node, Func<IPEndPoint, IPEndPoint> dia
         json.WriteEndArray();
     });
 
+    private bool HasVerdict(EndpointSlice slice) =>
+        IPAddress.TryParse(slice.Endpoints![0].Addresses?.FirstOrDefault(), out var address) && verdicts.Current.Of(address) == Verdict.Unreachable;
+
+    /// <summary>Whether the replica has made itself ready again since it was marked, which a hung one cannot do.</summary>
+    /// <remarks>The fault may then be in this node's own link. More marks would keep drawing the ingress's address to this node.</remarks>
+    private bool HasRefutedVerdict(EndpointSlice slice) =>
+        _markedForVerdict.TryGetValue(NamespacedName.Of(slice), out var marked)
+        && slice.Metadata.ResourceVersion != marked
+        && slice.Endpoints![0].Conditions is { Ready: true };
+
     private async Task<bool> AnswersAsync(EndpointSlice slice, CancellationToken cancellationToken)
     {
         if (!IPAddress.TryParse(slice.Endpoints![0].Addresses?.FirstOrDefault(), out var address) || slice.Ports?.FirstOrDefault()?.Port is not (> 0 and <= ushort.MaxValue and { } port))
@@ -65,7 +90,7 @@ internal sealed class ReplicaWatch(string node, Func<IPEndPoint, IPEndPoint> dia
         }
 
         // The kernel of a hung node still accepts connections.
-        if (verdicts.Current.Of(address) == Verdict.Unreachable)
+        if (HasVerdict(slice) && !HasRefutedVerdict(slice))
         {
             return false;
         }
