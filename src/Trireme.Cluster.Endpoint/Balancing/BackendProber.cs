@@ -76,6 +76,7 @@ internal sealed class BackendProber(BackendPool pool, ReadinessProbe probe, Read
     {
         var failingSince = time.GetTimestamp();
         var readyOrGone = failingSince;
+        var lastReady = failingSince;
         Task<bool>? pending = null;
         while (!cancellationToken.IsCancellationRequested)
         {
@@ -122,7 +123,12 @@ internal sealed class BackendProber(BackendPool pool, ReadinessProbe probe, Read
             var useless = backend.Health == BackendHealth.Unreachable || time.GetElapsedTime(readyOrGone) > s_notReadyGrace;
             var staysSilent = backend.Health == BackendHealth.Unreachable && time.GetElapsedTime(failingSince) > s_notReadyGrace;
             var anotherServesReads = pool.Backends.Any(b => b.Health == BackendHealth.NotReady);
-            if ((useless && pool.HasReady) || (staysSilent && anotherServesReads))
+            var hasBetterServer = (useless && pool.HasReady) || (staysSilent && anotherServesReads);
+
+            // A starved server's handshakes are late while it still serves requests.
+            var isOnlySlow = backend.Health == BackendHealth.Unreachable && backend.HasAnsweredWithin(s_recentAnswer)
+                && time.GetElapsedTime(lastReady) < PeerConnection.ProcessTimeout;
+            if (hasBetterServer && !isOnlySlow)
             {
                 backend.CloseConnections();
             }
@@ -130,7 +136,7 @@ internal sealed class BackendProber(BackendPool pool, ReadinessProbe probe, Read
             if (backend.Health == BackendHealth.Ready && isAnswered)
             {
                 await FollowAsync(backend, cancellationToken);
-                failingSince = readyOrGone = time.GetTimestamp();
+                failingSince = readyOrGone = lastReady = time.GetTimestamp();
                 continue;
             }
 
@@ -178,7 +184,7 @@ internal sealed class BackendProber(BackendPool pool, ReadinessProbe probe, Read
             var isGone = !isConnecting && e.GetBaseException() is SocketException { SocketErrorCode: SocketError.TimedOut };
             if (isGone || backend.ReportFailure())
             {
-                GiveUp(backend, e.GetBaseException().Message);
+                GiveUp(backend, e.GetBaseException().Message, keepsClients: backend.HasAnsweredWithin(s_recentAnswer));
             }
 
             // Even with no better server: TCP's backoff would keep its connections silent long after it returns.

@@ -20,7 +20,9 @@ public sealed class FollowedBackendTests : IAsyncLifetime
     private readonly CancellationTokenSource _stop = new();
     private Task _running = Task.CompletedTask;
     private volatile bool _refuses;
+    private volatile bool _isUnreadyAtTimes;
     private int _requests;
+    private int _failedProbes;
 
     private BackendHealth Health => _pool.Backends[0].Health;
 
@@ -58,8 +60,16 @@ public sealed class FollowedBackendTests : IAsyncLifetime
         Assert.Equal(2, _requests);
     }
 
-    [Fact]
-    public async Task A_silent_server_keeps_its_clients_while_it_still_answers_them()
+    [Theory]
+    [InlineData(false, false, false)]
+    [InlineData(true, false, false)]
+    [InlineData(true, true, false)]
+    [InlineData(true, true, true)]
+    public async Task A_silent_server_keeps_its_clients_for_a_while_if_it_answers_them(
+        bool failsProbes,
+        bool goesOn,
+        bool isUnreadyAtTimes
+    )
     {
         using var listener = new TcpListener(IPAddress.Loopback, 0);
         listener.Start();
@@ -74,17 +84,33 @@ public sealed class FollowedBackendTests : IAsyncLifetime
 
         _time.Advance(TimeSpan.FromSeconds(2.9));
         await AnswerAsync();
+        if (failsProbes)
+        {
+            (_refuses, _isUnreadyAtTimes) = (true, isUnreadyAtTimes);
+            await UntilNextWaitAsync(() => _lines.Writer.Complete(new IOException("connection reset")));
+        }
+
         _time.Advance(TimeSpan.FromSeconds(0.1));
         await Eventually.HoldsAsync(() => Health == BackendHealth.Unreachable, "it gets no new clients");
         await AnswerAsync();
+        for (var second = 0; goesOn && second < 9; second++)
+        {
+            _time.Advance(TimeSpan.FromSeconds(1));
+            await AnswerAsync();
+        }
 
         await Eventually.HoldsAsync(
             () =>
             {
                 _time.Advance(TimeSpan.FromSeconds(0.1));
+                if (goesOn)
+                {
+                    server.Send(new byte[1], SocketFlags.None, out _);
+                }
+
                 return copying.IsCompleted;
             },
-            "it loses its clients once it has stopped answering"
+            "it loses its clients once it has stopped answering, or has failed its probes for too long"
         );
         client.Dispose();
         server.Dispose();
@@ -163,7 +189,13 @@ public sealed class FollowedBackendTests : IAsyncLifetime
     private Task<bool> ProbeAsync(IPEndPoint address, CancellationToken cancellationToken)
     {
         Interlocked.Increment(ref _requests);
-        return _refuses ? Task.FromException<bool>(new IOException("connection refused")) : Task.FromResult(true);
+        var fails = _refuses && !address.Equals(s_healthy);
+        if (fails && _isUnreadyAtTimes && ++_failedProbes % 3 == 0)
+        {
+            return Task.FromResult(false);
+        }
+
+        return fails ? Task.FromException<bool>(new IOException("connection refused")) : Task.FromResult(true);
     }
 
     private IAsyncEnumerable<bool> Follow(IPEndPoint address, CancellationToken cancellationToken)
