@@ -98,7 +98,7 @@ public sealed record ControllerManagerOptions
     public int? Seed { get; init; }
 
     /// <summary>Makes what tells that this process stood still.</summary>
-    public Func<TimeProvider, HaltWatch> WatchHalts { get; init; } = static time => new HaltWatch(time);
+    public Func<TimeProvider, HaltWatch> WatchHalts { get; init; } = HaltWatch.CountingCollections;
 
     /// <summary>By name of each node that this process simulates: since when it has no power, as a timestamp, or null while it has. Other nodes are judged by their Leases.</summary>
     /// <remarks>Asked before each look at the nodes. Null in real clusters, where nobody knows that.</remarks>

@@ -1,5 +1,7 @@
 using System.Collections.Concurrent;
+using System.Net.Sockets;
 using Microsoft.AspNetCore.Connections;
+using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Trireme.Component.Lifetime;
@@ -24,7 +26,7 @@ internal sealed class HaltedConnections : IDisposable
     /// <summary>Has a listener's connections remember when they were made.</summary>
     public void Follow(ListenOptions listen) => listen.Use(next => async connection =>
     {
-        var made = new Made(_watch, _watch.Halts);
+        var made = new Made(_watch, _watch.Halts, connection.Features.Get<IConnectionSocketFeature>()?.Socket);
         connection.Features.Set(made);
         _open[connection] = made;
         try
@@ -37,14 +39,14 @@ internal sealed class HaltedConnections : IDisposable
         }
     });
 
-    /// <summary>Ends a request that came before a halt; to be called right before it changes anything, because connections are ended only a moment after the halt.</summary>
+    /// <summary>Ends a request that came before a halt, or whose connection was reset; to be called right before it changes anything, because connections are ended only a moment after the halt.</summary>
     /// <exception cref="OperationCanceledException">It did.</exception>
     public static void ThrowIfFromThePast(HttpContext http)
     {
-        if (http.Features.Get<Made>()?.PrecedesHalt == true)
+        if (http.Features.Get<Made>() is { PrecedesHalt: true } or { WasReset: true })
         {
             http.Abort();
-            throw new ConnectionAbortedException("The server was halted while the request waited");
+            throw new ConnectionAbortedException("The server was halted or the connection was reset while the request waited");
         }
     }
 
@@ -62,8 +64,34 @@ internal sealed class HaltedConnections : IDisposable
     }
 
     /// <summary>How often the server had been halted when a connection was made.</summary>
-    private sealed class Made(HaltWatch watch, int halts)
+    private sealed class Made(HaltWatch watch, int halts, Socket? socket)
     {
+        private const int TcpInfo = 11;
+        private const byte TcpClosed = 7;
+
         public bool PrecedesHalt => watch.Halts != halts;
+
+        /// <summary>Asks the kernel, because a starved process learns late that a balancer has sent its client to another server.</summary>
+        public bool WasReset
+        {
+            get
+            {
+                if (!OperatingSystem.IsLinux() || socket is not { ProtocolType: ProtocolType.Tcp })
+                {
+                    return false;
+                }
+
+                try
+                {
+                    Span<byte> state = stackalloc byte[1];
+                    socket.GetRawSocketOption((int)SocketOptionLevel.Tcp, TcpInfo, state);
+                    return state[0] == TcpClosed;
+                }
+                catch (ObjectDisposedException)
+                {
+                    return true;
+                }
+            }
+        }
     }
 }

@@ -19,6 +19,10 @@ namespace Trireme.Component.Lifetime;
 /// crowd in the thread pool delays. Where even that one is late, two things are no halt: the time for which it stood in line for a processor, as the kernel counts
 /// it, and as in a long garbage collection the processors' time that the process used, had all of them worked for it.
 /// </para>
+/// <para>
+/// A garbage collection in a starved process shows in neither: it suspends the thread, and uses little CPU. Its pause is therefore excused too, but only
+/// briefly, because a real stop in the middle of a collection looks the same.
+/// </para>
 /// </remarks>
 public sealed class HaltWatch : IDisposable
 {
@@ -27,14 +31,18 @@ public sealed class HaltWatch : IDisposable
     /// <summary>A client that waits for less long is rare.</summary>
     private static readonly TimeSpan s_halt = TimeSpan.FromSeconds(2);
 
-    /// <summary>The thread answers at once, or the machine is so busy that nobody can wait for it.</summary>
-    private static readonly TimeSpan s_answer = TimeSpan.FromSeconds(1);
+    // Together with the limit of a halt, this is the time after which API clients give up.
+    private static readonly TimeSpan s_maxExcusedPause = TimeSpan.FromSeconds(3);
+
+    private static readonly TimeSpan s_recheck = TimeSpan.FromSeconds(1);
 
     [ThreadStatic]
     private static SafeFileHandle? s_schedulerStatistics;
 
     private readonly TimeProvider _time;
     private readonly Func<TimeSpan> _processorTime;
+    private readonly Func<TimeSpan> _pauseTime;
+    private readonly Thread? _thread;
     private readonly ITimer? _timer;
     private readonly Lock _lock = new(); // serializes the discovery of a halt
     private readonly object _bell = new(); // between the thread and those who ask; guards the next two
@@ -42,31 +50,36 @@ public sealed class HaltWatch : IDisposable
     private bool _ended;
     private long _lastBeat;
     private TimeSpan _lastProcessorTime;
+    private TimeSpan _lastPauseTime;
     private int _halts;
 
     /// <summary>Watches from now on.</summary>
     public HaltWatch(TimeProvider time)
-        : this(time, static () => Environment.CpuUsage.TotalTime, QueueTime)
+        : this(time, static () => Environment.CpuUsage.TotalTime, QueueTime, GC.GetTotalPauseDuration)
     {
     }
 
     /// <param name="time">The clock.</param>
     /// <param name="processorTime">What all threads of this process have used of all processors.</param>
     /// <param name="queueTime">For how long the thread that calls it has stood in line for a processor; null for a watch without a thread.</param>
-    internal HaltWatch(TimeProvider time, Func<TimeSpan> processorTime, Func<TimeSpan>? queueTime)
+    /// <param name="pauseTime">The total pause for garbage collections; null if a pause counts as a halt.</param>
+    internal HaltWatch(TimeProvider time, Func<TimeSpan> processorTime, Func<TimeSpan>? queueTime, Func<TimeSpan>? pauseTime = null)
     {
         _time = time;
         _processorTime = processorTime;
         _ended = queueTime is null;
         _lastBeat = time.GetTimestamp();
         _lastProcessorTime = processorTime();
+        _pauseTime = pauseTime ?? NoTime;
+        _lastPauseTime = _pauseTime();
 
         // The thread keeps the system's time. A clock that goes by another has beats of its own.
         var needsTimer = queueTime is null || !Polling.HasRealTimers;
         _timer = !needsTimer ? null : time.CreateTimer(static watch => ((HaltWatch)watch!).Look(), this, s_beat, s_beat);
         if (queueTime is not null)
         {
-            new Thread(() => Watch(queueTime)) { IsBackground = true, Name = "halt-watch" }.Start();
+            _thread = new Thread(() => Watch(queueTime)) { IsBackground = true, Name = "halt-watch" };
+            _thread.Start();
         }
     }
 
@@ -78,11 +91,7 @@ public sealed class HaltWatch : IDisposable
     {
         get
         {
-            if (IsLate)
-            {
-                Look();
-            }
-
+            CatchUp();
             return Volatile.Read(ref _halts);
         }
     }
@@ -90,7 +99,10 @@ public sealed class HaltWatch : IDisposable
     private bool IsLate => _time.GetElapsedTime(Volatile.Read(ref _lastBeat)) > s_halt;
 
     /// <summary>A watch that asks nothing but the clock, for one that is simulated: the machine's threads and processors have no part in that time.</summary>
-    public static HaltWatch ByClockAlone(TimeProvider time) => new(time, static () => TimeSpan.Zero, null);
+    public static HaltWatch ByClockAlone(TimeProvider time) => new(time, NoTime, null);
+
+    /// <summary>A watch for which a long garbage collection is a halt, for callers that must know when they observed nothing.</summary>
+    public static HaltWatch CountingCollections(TimeProvider time) => new(time, static () => Environment.CpuUsage.TotalTime, QueueTime);
 
     public void Dispose()
     {
@@ -101,6 +113,8 @@ public sealed class HaltWatch : IDisposable
             Monitor.PulseAll(_bell);
         }
     }
+
+    private static TimeSpan NoTime() => TimeSpan.Zero;
 
     // The second number of three, in nanoseconds: Documentation/scheduler/sched-stats.rst of the kernel.
     private static TimeSpan QueueTime()
@@ -114,6 +128,12 @@ public sealed class HaltWatch : IDisposable
     {
         // A new thread has stood in no line yet. Asked now, it would leave out the time for which it waited to start.
         var queued = TimeSpan.Zero;
+        var newlyQueued = () =>
+        {
+            var before = queued;
+            queued = queueTime();
+            return queued - before;
+        };
         while (true)
         {
             lock (_bell)
@@ -129,9 +149,7 @@ public sealed class HaltWatch : IDisposable
                 }
             }
 
-            var now = queueTime();
-            Beat(now - queued);
-            queued = now;
+            Beat(newlyQueued);
             lock (_bell)
             {
                 _beats++;
@@ -142,38 +160,68 @@ public sealed class HaltWatch : IDisposable
 
     private void Look()
     {
-        if (IsLate)
-        {
-            // The thread is asked first: nobody else knows what has kept it.
-            lock (_bell)
-            {
-                var before = _beats;
-                Monitor.PulseAll(_bell);
-                while (!_ended && _beats == before && Monitor.Wait(_bell, s_answer))
-                {
-                    // Somebody else rang.
-                }
-            }
-        }
-
-        Beat(TimeSpan.Zero);
+        CatchUp();
+        Beat(NoTime);
     }
 
-    private void Beat(TimeSpan queued)
+    // The thread is asked first: nobody else knows what has kept it.
+    private void CatchUp()
+    {
+        while (IsLate)
+        {
+            if (Thread.CurrentThread == _thread || !WaitForBeat())
+            {
+                Beat(NoTime);
+            }
+        }
+    }
+
+    private bool WaitForBeat()
+    {
+        lock (_bell)
+        {
+            var before = _beats;
+            Monitor.PulseAll(_bell);
+            var waited = TimeSpan.Zero;
+            while (!_ended && !HasBeaten() && waited < PeerConnection.ProcessTimeout)
+            {
+                waited += Monitor.Wait(_bell, s_recheck) ? TimeSpan.Zero : s_recheck;
+            }
+
+            return HasBeaten();
+
+            // The thread counts its beat only after the handlers of a halt, which may be slow.
+            bool HasBeaten() => _beats != before || !IsLate;
+        }
+    }
+
+    private void Beat(Func<TimeSpan> newlyQueued)
     {
         bool halted;
         lock (_lock)
         {
-            var now = _time.GetTimestamp();
-            var used = _processorTime();
+            // A wait between reading the counters and the clock would be charged without its excuse.
+            long began, now;
+            TimeSpan used, paused, queued = TimeSpan.Zero;
+            do
+            {
+                began = _time.GetTimestamp();
+                (used, paused) = (_processorTime(), _pauseTime());
+                queued += newlyQueued();
+                now = _time.GetTimestamp();
+            }
+            while (_time.GetElapsedTime(began, now) > s_beat);
+
             var ran = (used - _lastProcessorTime) / Environment.ProcessorCount;
-            halted = _time.GetElapsedTime(_lastBeat, now) - (ran > queued ? ran : queued) > s_halt;
+            var excusedPause = TimeSpan.FromTicks(Math.Min((paused - _lastPauseTime).Ticks, s_maxExcusedPause.Ticks));
+            var waited = queued + excusedPause;
+            halted = _time.GetElapsedTime(_lastBeat, now) - (ran > waited ? ran : waited) > s_halt;
             if (halted)
             {
                 Volatile.Write(ref _halts, _halts + 1);
             }
 
-            _lastProcessorTime = used;
+            (_lastProcessorTime, _lastPauseTime) = (used, paused);
             Volatile.Write(ref _lastBeat, now);
         }
 

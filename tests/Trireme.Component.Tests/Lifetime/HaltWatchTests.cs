@@ -75,6 +75,62 @@ public sealed class HaltWatchTests
         Assert.Equal(0, watch.Halts);
     }
 
+    [Theory]
+    [InlineData(3, 0)]
+    [InlineData(6, 1)]
+    public void A_garbage_collection_is_a_halt_only_if_it_is_very_long(int seconds, int halts)
+    {
+        var time = new HaltingTime();
+        var start = time.GetTimestamp();
+        using var watch = new HaltWatch(time, () => TimeSpan.Zero, () => TimeSpan.Zero, () => time.GetElapsedTime(start));
+        time.Halt(TimeSpan.FromSeconds(seconds));
+        Assert.Equal(halts, watch.Halts);
+    }
+
+    [Fact]
+    public void Earlier_garbage_collections_excuse_no_halt()
+    {
+        var time = new HaltingTime();
+        using var watch = new HaltWatch(time, () => TimeSpan.Zero, () => TimeSpan.Zero, () => TimeSpan.FromMinutes(1));
+        time.Halt(TimeSpan.FromSeconds(3));
+        Assert.Equal(1, watch.Halts);
+    }
+
+    [Fact]
+    public async Task A_wait_for_a_processor_just_after_reading_the_counter_is_no_halt()
+    {
+        var time = new HaltingTime();
+        var reads = 0;
+        TimeSpan QueueTime()
+        {
+            if (Interlocked.Increment(ref reads) > 1)
+            {
+                return TimeSpan.FromSeconds(3);
+            }
+
+            time.Halt(TimeSpan.FromSeconds(3));
+            return TimeSpan.Zero;
+        }
+
+        using var watch = new HaltWatch(time, () => TimeSpan.Zero, QueueTime);
+        await Eventually.HoldsAsync(() => Volatile.Read(ref reads) > 1, "the counter is read again");
+        Assert.Equal(0, watch.Halts);
+    }
+
+    [Fact]
+    public void A_slow_handler_does_not_hold_those_who_ask()
+    {
+        var time = new HaltingTime();
+        using var watch = new HaltWatch(time, () => TimeSpan.Zero, () => TimeSpan.Zero);
+        var (asked, timedOut) = (new TaskCompletionSource(), false);
+        watch.Resumed += () => timedOut = !asked.Task.Wait(TimeSpan.FromSeconds(8));
+        time.Halt(TimeSpan.FromSeconds(3));
+
+        Assert.Equal(1, watch.Halts);
+        Assert.False(timedOut);
+        asked.SetResult();
+    }
+
     [Fact]
     public async Task A_crowded_thread_pool_is_no_halt()
     {
