@@ -39,7 +39,8 @@ internal sealed class HaltedConnections : IDisposable
         }
     });
 
-    /// <summary>Ends a request that came before a halt, or whose connection was reset; to be called right before it changes anything, because connections are ended only a moment after the halt.</summary>
+    /// <summary>Ends a request that came before a halt, or whose connection was reset.</summary>
+    /// <remarks>Call it right before a change, because connections are ended only a moment after the halt.</remarks>
     /// <exception cref="OperationCanceledException">It did.</exception>
     public static void ThrowIfFromThePast(HttpContext http)
     {
