@@ -92,6 +92,11 @@ internal sealed class HaltedConnections : IDisposable
                 {
                     return true;
                 }
+                catch (SocketException)
+                {
+                    // An emulated kernel may lack the option. The request's cancellation still applies.
+                    return false;
+                }
             }
         }
     }
