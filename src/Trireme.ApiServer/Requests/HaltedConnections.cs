@@ -4,6 +4,7 @@ using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
+using Trireme.Component.Kernel;
 using Trireme.Component.Lifetime;
 
 namespace Trireme.ApiServer.Requests;
@@ -67,37 +68,9 @@ internal sealed class HaltedConnections : IDisposable
     /// <summary>How often the server had been halted when a connection was made.</summary>
     private sealed class Made(HaltWatch watch, int halts, Socket? socket)
     {
-        private const int TcpInfo = 11;
-        private const byte TcpClosed = 7;
-
         public bool PrecedesHalt => watch.Halts != halts;
 
         /// <summary>Asks the kernel, because a starved process learns late that a balancer has sent its client to another server.</summary>
-        public bool WasReset
-        {
-            get
-            {
-                if (!OperatingSystem.IsLinux() || socket is not { ProtocolType: ProtocolType.Tcp })
-                {
-                    return false;
-                }
-
-                try
-                {
-                    Span<byte> state = stackalloc byte[1];
-                    socket.GetRawSocketOption((int)SocketOptionLevel.Tcp, TcpInfo, state);
-                    return state[0] == TcpClosed;
-                }
-                catch (ObjectDisposedException)
-                {
-                    return true;
-                }
-                catch (SocketException)
-                {
-                    // An emulated kernel may lack the option. The request's cancellation still applies.
-                    return false;
-                }
-            }
-        }
+        public bool WasReset => socket is { ProtocolType: ProtocolType.Tcp } && TcpInfo.Of(socket).IsClosed;
     }
 }
